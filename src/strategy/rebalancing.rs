@@ -102,8 +102,8 @@ impl NodeRemoval {
 
 impl Actor for ZoneRebalancer {
     fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
-        let mut numbers = self.command_ids;
-        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
+        let mut command_ids = self.command_ids;
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut command_ids);
         for node in seen.rebalanced_out {
             if !self.removals.contains_key(node) {
                 self.begin_node_removal(*node, &mut turn);
@@ -120,9 +120,7 @@ impl Actor for ZoneRebalancer {
             !is_over
         });
         turn.poll(Poll { phase: Time::ZERO, period: WATCH_POLL }, WatchedState::Machines);
-        let wait = turn.wait;
-        self.command_ids = numbers;
-        wait
+        turn.finish(&mut self.command_ids)
     }
 
     fn boxed_clone(&self) -> Box<dyn Actor> {

@@ -3,9 +3,8 @@
 use crate::base::{Span, Time};
 use crate::config::{Setting, SettingKind, SettingValues};
 use crate::engine::Dist;
-use crate::strategy::drain::DrainSettings;
+use crate::strategy::drain::{DELETION_POLL, DrainSettings};
 use crate::strategy::turn::ActorTurn;
-use crate::strategy::wait::WaitReason;
 
 pub(crate) const COMMAND_STARTUP_TIME_SETTING: Setting = Setting {
     key: "command_time",
@@ -75,9 +74,17 @@ pub fn kubectl_drain_settings(values: &SettingValues) -> Option<DrainSettings> {
     })
 }
 
-/// Returns `delay` if a script performs the drain (`drain_by = "requests"`), and zero for `kubectl drain`.
-pub(crate) fn delay_if_drain_is_scripted(drain_method: &str, delay: Dist) -> Dist {
-    if drain_method == "requests" { delay } else { Dist::Fixed(Span::ZERO) }
+/// Returns the settings of a drain that an operator runs: `kubectl drain`, or a script if `drain_by = "requests"`.
+pub(crate) fn operator_drain_settings(values: &SettingValues) -> DrainSettings {
+    let is_scripted = values.choice("drain_by") == "requests";
+    let script_delay = |key| if is_scripted { values.dist(key) } else { Dist::Fixed(Span::ZERO) };
+    DrainSettings {
+        timeout: Some(values.span("drain_timeout")).filter(|timeout| !timeout.is_zero()),
+        command_time: script_delay("command_time"),
+        retry_time: script_delay("retry_time"),
+        look: DELETION_POLL + script_delay("command_time").median(),
+        ..kubectl_drain_settings(values).unwrap_or_default()
+    }
 }
 
 /// The startup delay of a shell command. Holds the time of its first request while the command is starting.
@@ -90,18 +97,17 @@ impl CommandStartupDelay {
     pub(crate) fn has_elapsed(&mut self, delay: Dist, turn: &mut ActorTurn<'_, '_>) -> bool {
         let now = turn.now();
         let at = *self.0.get_or_insert_with(|| now + turn.command_time(delay));
-        let through = now >= at;
-        if through {
+        let has_elapsed = now >= at;
+        if has_elapsed {
             self.0 = None;
         }
-        through
+        has_elapsed
     }
 
     /// Registers a wake-up for the end of the startup delay. Returns whether a command is starting.
     pub(crate) fn register_wakeup(self, turn: &mut ActorTurn<'_, '_>) -> bool {
         if let Some(at) = self.0 {
-            turn.until(at);
-            turn.blocked(WaitReason::Pause);
+            turn.pause_until(at);
         }
         self.0.is_some()
     }

@@ -1,7 +1,6 @@
 //! The `start` setting, which all strategies share: when the upgrade starts.
 
 use super::turn::ActorTurn;
-use super::wait::WaitReason;
 use crate::base::{Span, Time};
 use crate::config::{Setting, SettingKind};
 
@@ -27,8 +26,7 @@ pub fn waits_for_start(start: Span, turn: &mut ActorTurn<'_, '_>) -> bool {
     let start = Time::ZERO + start;
     let waits = turn.now() < start;
     if waits {
-        turn.until(start);
-        turn.blocked(WaitReason::Pause);
+        turn.pause_until(start);
     }
     waits
 }

@@ -45,6 +45,11 @@ impl<'a, 'r> ActorTurn<'a, 'r> {
     ) -> ActorTurn<'a, 'r> {
         ActorTurn { seen, orders, wait: Wakeups::default(), command_results: answers, command_ids: numbers }
     }
+    /// Ends the call to `Actor::act`: saves the ID counters in `command_ids` and returns the wake-up conditions.
+    pub(super) fn finish(self, command_ids: &mut CommandIds) -> Wakeups {
+        *command_ids = *self.command_ids;
+        self.wait
+    }
     /// Returns the current simulated time.
     pub fn now(&self) -> Time {
         self.seen.now
@@ -146,6 +151,12 @@ impl<'a, 'r> ActorTurn<'a, 'r> {
     /// `sight` selects.
     pub fn poll(&mut self, poll: Poll, sight: WatchedState) {
         self.wait.polls.push((poll, sight));
+    }
+    /// Sets a timer for `at` and reports it as a reason for waiting.
+    #[inline]
+    pub(super) fn pause_until(&mut self, at: Time) {
+        self.until(at);
+        self.blocked(WaitReason::Pause);
     }
     /// Records a reason why the upgrade tool or controller is waiting. Duplicates are allowed.
     #[inline]

@@ -13,7 +13,7 @@ use crate::strategy::drain::{Drain, DrainSettings};
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::{AppId, NodeId, PoolId, ZoneId};
 use crate::world::messages::command::{Command, CommandResponse};
-use crate::world::messages::reported::{ReportedState, WatchedState};
+use crate::world::messages::reported::{Instance, ReportedState, WatchedState};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{AppSpec, PodController};
 use crate::world::store::NodeReady;
@@ -122,36 +122,31 @@ impl ClusterAutoscaler {
 
     /// Counts a node pool's instances, including those requested but not launched yet.
     fn pool_size_with_requested(&self, pool: PoolId, cluster_view: &ReportedState<'_>) -> u32 {
-        let own = |machine: &crate::world::messages::reported::Instance| {
-            machine.running && !machine.detached && machine.pool == Some(pool)
-        };
-        let there = cluster_view.instances().filter(|(_, machine)| own(machine)).count();
-        let awaited = self
-            .requested_nodes
-            .iter()
-            .filter(|order| order.pool == pool && order.launched_instance(cluster_view).is_none())
-            .count();
-        (there + awaited) as u32
+        let own = |machine: &Instance| machine.running && !machine.detached && machine.pool == Some(pool);
+        let launched = cluster_view.instances().filter(|(_, machine)| own(machine)).count();
+        let requests = self.requested_nodes.iter().filter(|request| request.pool == pool);
+        let awaited = requests.filter(|request| request.launched_instance(cluster_view).is_none()).count();
+        (launched + awaited) as u32
     }
 
     /// Stops tracking requested instances that are Ready, and abandons those that did not register in time.
     fn prune_ready_or_overdue_nodes(&mut self, turn: &mut ActorTurn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
-        for order in std::mem::take(&mut self.requested_nodes) {
-            let machine = order.launched_instance(seen);
+        for request in std::mem::take(&mut self.requested_nodes) {
+            let machine = request.launched_instance(seen);
             let ready = machine.and_then(|node| seen.node(node)).is_some_and(|node| node.ready == NodeReady::True);
             let registered = machine.is_some_and(|node| seen.node(node).is_some());
             if ready {
-                self.backoff.retain(|(pool, _, _)| *pool != order.pool);
-            } else if registered || now < order.requested_at + self.max_node_provision_time {
-                self.requested_nodes.push(order);
+                self.backoff.retain(|(pool, _, _)| *pool != request.pool);
+            } else if registered || now < request.requested_at + self.max_node_provision_time {
+                self.requested_nodes.push(request);
             } else {
                 match machine {
                     Some(node) => turn.give(Command::Retire(node)),
-                    None => turn.give(Command::Forgo { pool: order.pool, slot: order.slot }),
+                    None => turn.give(Command::Forgo { pool: request.pool, slot: request.slot }),
                 };
-                self.back_off_pool_scale_up(order.pool, now);
-                let name = &seen.spec.pools[order.pool].name;
+                self.back_off_pool_scale_up(request.pool, now);
+                let name = &seen.spec.pools[request.pool].name;
                 turn.remark(format!(
                     "gave up on a new instance in node pool {name}: it did not register within {}",
                     self.max_node_provision_time
@@ -189,12 +184,9 @@ impl ClusterAutoscaler {
                 Some(_) | None => {}
             }
         }
-        for order in self.requested_nodes.iter().filter(|order| order.launched_instance(cluster_view).is_none()) {
-            snapshot.add_upcoming_node(
-                order.pool,
-                zone_of_pool_slot(order.pool, order.slot, cluster_view),
-                cluster_view,
-            );
+        for request in self.requested_nodes.iter().filter(|request| request.launched_instance(cluster_view).is_none()) {
+            let zone = zone_of_pool_slot(request.pool, request.slot, cluster_view);
+            snapshot.add_upcoming_node(request.pool, zone, cluster_view);
         }
         snapshot
     }
@@ -205,15 +197,12 @@ impl ClusterAutoscaler {
         snapshot: &mut SchedulingSnapshot,
         cluster_view: &ReportedState<'_>,
     ) -> Vec<AppId> {
+        let store = cluster_view.store();
         // A DaemonSet pod can run only on its own node, so scaling up does not help it.
         let apps = cluster_view.spec.apps.ids().filter(|app| !cluster_view.spec.apps[*app].is_daemon());
         let waiting = apps.flat_map(|app| {
             // Scaling up does not help a pod that is bound to one node by a local volume.
-            let movable = cluster_view
-                .store()
-                .pods_of(app)
-                .iter()
-                .filter(|pod| cluster_view.store().local_volume(**pod).is_none());
+            let movable = store.pods_of(app).iter().filter(|pod| store.local_volume(**pod).is_none());
             let pods = movable.filter_map(|pod| cluster_view.pod(*pod));
             pods.filter(|pod| pod.node.is_none() && pod.is_live()).map(move |_| app)
         });
@@ -223,7 +212,7 @@ impl ClusterAutoscaler {
     /// Scales up one node pool for the unschedulable pods. Returns whether it did.
     fn scale_up(&mut self, snapshot: &SchedulingSnapshot, pending: &[AppId], turn: &mut ActorTurn<'_, '_>) -> bool {
         let (now, seen) = (turn.now(), turn.seen);
-        let mut helping: Vec<(PoolId, Vec<u32>, u64)> = Vec::new();
+        let mut candidates: Vec<(PoolId, Vec<u32>, u64)> = Vec::new();
         for (pool, asked) in seen.spec.pools.entries() {
             let Some((_, most)) = asked.size.filter(|_| !self.is_backed_off(pool, now)) else { continue };
             let mut free = most.saturating_sub(self.pool_size_with_requested(pool, seen));
@@ -251,31 +240,27 @@ impl ClusterAutoscaler {
                 } else {
                     0
                 };
-                helping.push((pool, slots, waste));
+                candidates.push((pool, slots, waste));
             }
         }
-        let least = helping.iter().map(|(_, _, waste)| *waste).min();
-        helping.retain(|(_, _, waste)| Some(*waste) == least);
-        if helping.is_empty() {
+        let least = candidates.iter().map(|(_, _, waste)| *waste).min();
+        candidates.retain(|(_, _, waste)| Some(*waste) == least);
+        if candidates.is_empty() {
             return false;
         }
         let mut draw = seen.draw(Purpose::Operator, Name::new("expander"), self.scale_up_count);
         self.scale_up_count += 1;
-        let (pool, slots, _) = helping.swap_remove(draw.below(helping.len() as u64) as usize);
+        let (pool, slots, _) = candidates.swap_remove(draw.below(candidates.len() as u64) as usize);
         let name = &seen.spec.pools[pool].name;
         turn.remark(format!(
             "scaling up node pool {name} (unschedulable pods: {}, nodes to add: {})",
             pending.len(),
             slots.len()
         ));
+        let min_instance_index = seen.machines();
         for slot in slots {
             turn.give(Command::Grow { pool, slot });
-            self.requested_nodes.push(RequestedNode {
-                pool,
-                slot,
-                requested_at: now,
-                min_instance_index: seen.machines(),
-            });
+            self.requested_nodes.push(RequestedNode { pool, slot, requested_at: now, min_instance_index });
         }
         self.scale_down_paused_until = self.scale_down_paused_until.max(now + self.delay_after_add);
         true
@@ -284,7 +269,7 @@ impl ClusterAutoscaler {
     fn first_free_pool_slot(&self, pool: PoolId, claimed_slots: &[u32], cluster_view: &ReportedState<'_>) -> u32 {
         let taken = |slot: u32| {
             claimed_slots.contains(&slot)
-                || self.requested_nodes.iter().any(|order| order.pool == pool && order.slot == slot)
+                || self.requested_nodes.iter().any(|request| request.pool == pool && request.slot == slot)
                 || cluster_view.instances().any(|(_, m)| m.running && m.pool == Some(pool) && m.slot == slot)
         };
         (0..u32::MAX).find(|slot| !taken(*slot)).unwrap_or(u32::MAX)
@@ -323,17 +308,13 @@ impl ClusterAutoscaler {
         }
         // Pods with local data or no controller block a node's removal unless they are `safe-to-evict`. See "types of
         // pods that can prevent CA from removing a node" in the autoscaler FAQ.
-        let fixed = |asked: &AppSpec| asked.volume.is_some_and(|volume| volume.on_node);
-        let keeps = |asked: &AppSpec| asked.local_data || asked.keeper == PodController::Nobody || fixed(asked);
-        let is_safe = |app: &AppId| {
-            cluster_view
-                .store()
-                .layout()
-                .workload_layout(*app)
-                .safe_to_evict
-                .unwrap_or(!keeps(&cluster_view.spec.apps[*app]))
+        let is_safe_to_evict = |app: &AppId| {
+            let workload = &cluster_view.spec.apps[*app];
+            let has_local_data = workload.local_data || workload.volume.is_some_and(|volume| volume.on_node);
+            let annotation = cluster_view.store().layout().workload_layout(*app).safe_to_evict;
+            annotation.unwrap_or(!has_local_data && workload.keeper != PodController::Nobody)
         };
-        if !apps.iter().all(is_safe) {
+        if !apps.iter().all(is_safe_to_evict) {
             return false;
         }
         let Some(room) = snapshot.nodes.iter().find(|room| room.node == Some(node)) else { return false };
@@ -367,41 +348,33 @@ impl ClusterAutoscaler {
     fn scale_down(&mut self, turn: &mut ActorTurn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
         for (node, since) in self.unneeded_since.clone() {
-            let known = self.node_removals.iter().any(|leaving| leaving.node == node);
+            let known = self.node_removals.iter().any(|removal| removal.node == node);
             if known
                 || now < self.removable_at(node, since, seen)
                 || self.node_removals.len() >= MAX_PARALLEL_SCALE_DOWN
             {
                 continue;
             }
-            let empty = apps_of_pods_to_reschedule(node, seen).is_empty();
-            if !empty && self.node_removals.iter().any(|leaving| !leaving.is_empty) {
+            let apps = apps_of_pods_to_reschedule(node, seen);
+            if !apps.is_empty() && self.node_removals.iter().any(|removal| !removal.is_empty) {
                 continue;
             }
-            let longest = apps_of_pods_to_reschedule(node, seen)
-                .iter()
-                .map(|app| seen.spec.apps[*app].grace)
-                .max()
-                .unwrap_or_default();
+            let longest_grace = apps.iter().map(|app| seen.spec.apps[*app].grace).max().unwrap_or_default();
+            let grace = longest_grace.min(self.max_graceful_termination);
             let how = DrainSettings {
                 retry: EVICTION_RETRY_INTERVAL,
-                timeout: Some(
-                    self.max_pod_eviction_time
-                        + longest.min(self.max_graceful_termination)
-                        + EXTRA_WAIT_AFTER_GRACE_PERIOD,
-                ),
+                timeout: Some(self.max_pod_eviction_time + grace + EXTRA_WAIT_AFTER_GRACE_PERIOD),
                 // Override the pods' termination grace period only if the longest one exceeds the autoscaler's maximum.
-                grace: (longest > self.max_graceful_termination).then_some(self.max_graceful_termination),
+                grace: (longest_grace > self.max_graceful_termination).then_some(self.max_graceful_termination),
                 ..DrainSettings::new()
             };
-            let tried_until = now + self.max_pod_eviction_time;
             let label = &seen.instance(node).label;
             turn.remark(format!("removing node {label}, unneeded since {since}"));
             self.node_removals.push(NodeRemoval {
                 node,
-                is_empty: empty,
+                is_empty: apps.is_empty(),
                 drain: Drain::cordon_first(node, how),
-                eviction_deadline: tried_until,
+                eviction_deadline: now + self.max_pod_eviction_time,
                 delete_at: None,
             });
         }
@@ -409,40 +382,40 @@ impl ClusterAutoscaler {
 
     fn advance_node_removals(&mut self, turn: &mut ActorTurn<'_, '_>) {
         let now = turn.now();
-        for mut leaving in std::mem::take(&mut self.node_removals) {
-            let label = turn.seen.instance(leaving.node).label.clone();
-            if !turn.seen.instance(leaving.node).running {
+        for mut removal in std::mem::take(&mut self.node_removals) {
+            let label = turn.seen.instance(removal.node).label.clone();
+            if !turn.seen.instance(removal.node).running {
                 continue;
             }
-            if let Some(at) = leaving.delete_at {
+            if let Some(at) = removal.delete_at {
                 if now >= at {
-                    turn.give(Command::Retire(leaving.node));
+                    turn.give(Command::Retire(removal.node));
                 } else {
-                    self.node_removals.push(leaving);
+                    self.node_removals.push(removal);
                 }
                 continue;
             }
-            let why = match leaving.drain.step(turn) {
-                None if leaving.drain.is_refused() && now >= leaving.eviction_deadline => Some(format!(
+            let why = match removal.drain.step(turn) {
+                None if removal.drain.is_refused() && now >= removal.eviction_deadline => Some(format!(
                     "scale-down of node {label} failed: a PodDisruptionBudget blocked eviction for {}",
                     self.max_pod_eviction_time
                 )),
                 None => {
-                    self.node_removals.push(leaving);
+                    self.node_removals.push(removal);
                     continue;
                 }
                 Some(drained) => drained.failure(&label, turn.seen),
             };
             match why {
                 None => {
-                    leaving.delete_at = Some(now + NODE_DELETE_DELAY_AFTER_TAINT);
-                    self.node_removals.push(leaving);
+                    removal.delete_at = Some(now + NODE_DELETE_DELAY_AFTER_TAINT);
+                    self.node_removals.push(removal);
                 }
                 Some(why) => {
                     turn.remark(why);
-                    turn.give(Command::Uncordon(leaving.node));
+                    turn.give(Command::Uncordon(removal.node));
                     self.scale_down_paused_until = self.scale_down_paused_until.max(now + self.delay_after_failure);
-                    self.unneeded_since.retain(|(node, _)| *node != leaving.node);
+                    self.unneeded_since.retain(|(node, _)| *node != removal.node);
                 }
             }
         }
@@ -480,13 +453,13 @@ impl ClusterAutoscaler {
     fn register_wakeups(&self, turn: &mut ActorTurn<'_, '_>) {
         let (now, ticks) = (turn.now(), self.scan_schedule());
         turn.poll(ticks, WatchedState::Anything);
-        for leaving in &self.node_removals {
-            match leaving.delete_at {
+        for removal in &self.node_removals {
+            match removal.delete_at {
                 Some(at) => turn.until(at),
                 None => {
-                    leaving.drain.arm(turn);
-                    if now < leaving.eviction_deadline {
-                        turn.until(leaving.eviction_deadline);
+                    removal.drain.arm(turn);
+                    if now < removal.eviction_deadline {
+                        turn.until(removal.eviction_deadline);
                     }
                 }
             }
@@ -494,9 +467,9 @@ impl ClusterAutoscaler {
         let due = self
             .unneeded_since
             .iter()
-            .filter(|(node, _)| !self.node_removals.iter().any(|leaving| leaving.node == *node));
+            .filter(|(node, _)| !self.node_removals.iter().any(|removal| removal.node == *node));
         let due = due.map(|(node, since)| self.removable_at(*node, *since, turn.seen));
-        let given_up = self.requested_nodes.iter().map(|order| order.requested_at + self.max_node_provision_time);
+        let given_up = self.requested_nodes.iter().map(|request| request.requested_at + self.max_node_provision_time);
         let again = self.backoff.iter().map(|(_, until, _)| *until);
         if let Some(next) = due.chain(given_up).chain(again).filter(|at| *at > now).min() {
             turn.until(ticks.from(next));
@@ -533,17 +506,15 @@ fn zone_of_pool_slot(pool: PoolId, slot: u32, cluster_view: &ReportedState<'_>) 
 
 impl Actor for ClusterAutoscaler {
     fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
-        let mut numbers = self.command_ids;
-        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
+        let mut command_ids = self.command_ids;
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut command_ids);
         self.advance_node_removals(&mut turn);
         if seen.api.is_ok() && self.scan_schedule().ticks_at(seen.now) {
             self.scan(&mut turn);
             self.advance_node_removals(&mut turn);
         }
         self.register_wakeups(&mut turn);
-        let wait = turn.wait;
-        self.command_ids = numbers;
-        wait
+        turn.finish(&mut self.command_ids)
     }
 
     fn boxed_clone(&self) -> Box<dyn Actor> {

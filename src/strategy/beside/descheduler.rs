@@ -290,8 +290,8 @@ fn pods_of_workload(app: AppId, pods: &[PodId], cluster_view: &ReportedState<'_>
 impl Actor for Descheduler {
     fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
         let ticks = self.cycle_schedule(seen);
-        let mut numbers = self.command_ids;
-        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
+        let mut command_ids = self.command_ids;
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut command_ids);
         if seen.api.is_ok() && ticks.ticks_at(seen.now) {
             let victims = self.select_pods_to_evict(seen);
             if !victims.is_empty() {
@@ -306,9 +306,7 @@ impl Actor for Descheduler {
         if seen.now == Time::ZERO {
             turn.until(ticks.after(seen.now));
         }
-        let wait = turn.wait;
-        self.command_ids = numbers;
-        wait
+        turn.finish(&mut self.command_ids)
     }
 
     fn boxed_clone(&self) -> Box<dyn Actor> {

@@ -3,15 +3,16 @@
 
 use super::entry::BackgroundActorEntry;
 use crate::base::{Collect, Ratio, Span, Time};
-use crate::config::constructors::setting;
+use crate::config::constructors::{count_setting, setting};
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::strategy::actor::{Actor, Orders, Poll, Wakeups};
 use crate::strategy::drain::{Drain, DrainSettings};
+use crate::strategy::machinery::unless_zero;
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::{MasterId, NodeId, PoolId};
 use crate::world::messages::command::{Command, CommandResponse};
 use crate::world::messages::disturbance::ControlPlaneProcess;
-use crate::world::messages::reported::{ReportedState, WatchedState};
+use crate::world::messages::reported::{Instance, ReportedState, WatchedState};
 use crate::world::store::NodeReady;
 
 /// The `gke-auto-repair` actor: drains and replaces an unhealthy node.
@@ -75,10 +76,8 @@ const UNHEALTHY_AFTER_SETTING_HELP: &str =
 const DRAIN_TIME_LIMIT_SETTING_HELP: &str =
     "Time limit for draining the node; after it, the instance is deleted even if pods remain.";
 const MAX_UNHEALTHY_NODES_HELP: &str = "Repairs stop while more than this fraction of a node group is unhealthy.";
-const REPAIR_CONCURRENCY_SETTING_HELP: &str = "Maximum number of nodes repaired at the same time.";
 const REPAIR_ACTION_DELAY_SETTING_HELP: &str =
     "How long to wait for a repair action to take effect before trying the next one.";
-const COUNT_SETTING_KIND: SettingKind = SettingKind::Count { min: 1, max: 100_000 };
 /// Maximum number of times that AKS runs its repair sequence on a node that stays unhealthy. Source: AKS documentation,
 /// node-auto-repair.
 const AKS_MAX_REPAIR_ROUNDS: usize = 3;
@@ -88,16 +87,29 @@ const NODE_HEALTH_POLL_INTERVAL: Span = Span::secs(10);
 /// Node groups up to this size are repaired no matter how many of their nodes are unhealthy. Source: EKS user guide.
 const SMALL_NODE_GROUP_MAX_NODES: usize = 5;
 
+const REPAIR_ACTION_DELAY_SETTING: Setting = setting(
+    "between",
+    DURATION_KIND,
+    "\"15m\"",
+    REPAIR_ACTION_DELAY_SETTING_HELP,
+    "rollproof's estimate of the wait between node repair actions: the time to launch and boot an instance",
+);
+
+const fn repair_concurrency_setting(default: &'static str, source: &'static str) -> Setting {
+    count_setting(
+        "at_once",
+        "nodes",
+        1..=100_000,
+        default,
+        "Maximum number of nodes repaired at the same time.",
+        source,
+    )
+}
+
 static GKE_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
     setting("unhealthy_after", DURATION_KIND, "\"10m\"", UNHEALTHY_AFTER_SETTING_HELP, GKE_AUTO_REPAIR_DOC_SOURCE),
     setting("drain_limit", DURATION_KIND, "\"1h\"", DRAIN_TIME_LIMIT_SETTING_HELP, GKE_AUTO_REPAIR_DOC_SOURCE),
-    setting(
-        "between",
-        DURATION_KIND,
-        "\"15m\"",
-        REPAIR_ACTION_DELAY_SETTING_HELP,
-        "rollproof's estimate of the wait between node repair actions: the time to launch and boot an instance",
-    ),
+    REPAIR_ACTION_DELAY_SETTING,
     setting(
         "max_unhealthy",
         SettingKind::Ratio,
@@ -105,17 +117,11 @@ static GKE_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
         MAX_UNHEALTHY_NODES_HELP,
         "GKE, Auto-repair nodes: no limit on the fraction of unhealthy nodes is documented",
     ),
-    Setting {
-        unit: "nodes",
-        ..setting(
-            "at_once",
-            COUNT_SETTING_KIND,
-            "1",
-            REPAIR_CONCURRENCY_SETTING_HELP,
-            "rollproof's estimate of the number of concurrent node repairs: the documentation says only that \"GKE \
-             might repair the nodes in parallel\"",
-        )
-    },
+    repair_concurrency_setting(
+        "1",
+        "rollproof's estimate of the number of concurrent node repairs: the documentation says only that \"GKE \
+         might repair the nodes in parallel\"",
+    ),
 ];
 static AKS_AUTO_REPAIR_SETTINGS: [Setting; 4] = [
     setting("unhealthy_after", DURATION_KIND, "\"10m\"", UNHEALTHY_AFTER_SETTING_HELP, AKS_AUTO_REPAIR_DOC_SOURCE),
@@ -134,16 +140,7 @@ static AKS_AUTO_REPAIR_SETTINGS: [Setting; 4] = [
         MAX_UNHEALTHY_NODES_HELP,
         "AKS documents no fraction of unhealthy nodes at which auto-repair stops",
     ),
-    Setting {
-        unit: "nodes",
-        ..setting(
-            "at_once",
-            COUNT_SETTING_KIND,
-            "100",
-            REPAIR_CONCURRENCY_SETTING_HELP,
-            "AKS documents no limit on the number of concurrent node repairs",
-        )
-    },
+    repair_concurrency_setting("100", "AKS documents no limit on the number of concurrent node repairs"),
 ];
 static EKS_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
     setting("unhealthy_after", DURATION_KIND, "\"30m\"", UNHEALTHY_AFTER_SETTING_HELP, EKS_AUTO_REPAIR_DOC_SOURCE),
@@ -154,24 +151,12 @@ static EKS_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
         DRAIN_TIME_LIMIT_SETTING_HELP,
         "EKS user guide, managed node groups drain for 15 minutes",
     ),
-    setting(
-        "between",
-        DURATION_KIND,
-        "\"15m\"",
-        REPAIR_ACTION_DELAY_SETTING_HELP,
-        "rollproof's estimate of the wait between node repair actions: the time to launch and boot an instance",
-    ),
+    REPAIR_ACTION_DELAY_SETTING,
     setting("max_unhealthy", SettingKind::Ratio, "0.2", MAX_UNHEALTHY_NODES_HELP, EKS_AUTO_REPAIR_DOC_SOURCE),
-    Setting {
-        unit: "nodes",
-        ..setting(
-            "at_once",
-            COUNT_SETTING_KIND,
-            "1",
-            REPAIR_CONCURRENCY_SETTING_HELP,
-            "rollproof's estimate of the number of concurrent node repairs: one node at a time",
-        )
-    },
+    repair_concurrency_setting(
+        "1",
+        "rollproof's estimate of the number of concurrent node repairs: one node at a time",
+    ),
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -242,7 +227,7 @@ impl NodeRepairController {
     /// Creates a Cluster API MachineHealthCheck, which also repairs instances that never register and, optionally,
     /// control-plane nodes.
     pub(super) fn capi_machine_health_check(values: &SettingValues) -> NodeRepairController {
-        let timeout = Some(values.span("node_drain_timeout")).filter(|timeout| !timeout.is_zero());
+        let timeout = unless_zero(values, "node_drain_timeout");
         NodeRepairController {
             actions: &[RepairAction::Drain, RepairAction::Replace],
             unhealthy_after: values.span("unhealthy_after"),
@@ -280,9 +265,8 @@ impl NodeRepairController {
 
     fn auto_repairable_nodes<'s>(&self, cluster_view: &'s ReportedState<'_>) -> impl Iterator<Item = NodeId> + use<'s> {
         let masters = self.repairs_control_plane;
-        let watches = move |machine: &crate::world::messages::reported::Instance| {
-            machine.running && !machine.detached && (masters || machine.pool.is_some())
-        };
+        let watches =
+            move |machine: &Instance| machine.running && !machine.detached && (masters || machine.pool.is_some());
         cluster_view.instances().filter(move |(_, machine)| watches(machine)).map(|(node, _)| node)
     }
 
@@ -292,9 +276,9 @@ impl NodeRepairController {
         }
         self.unregistered_instances
             .retain(|(node, _)| cluster_view.instance(*node).running && cluster_view.node(*node).is_none());
-        let unborn =
+        let unregistered =
             self.auto_repairable_nodes(cluster_view).filter(|node| cluster_view.node(*node).is_none()).collect_vec();
-        for node in unborn {
+        for node in unregistered {
             if !self.unregistered_instances.iter().any(|(other, _)| *other == node) {
                 self.unregistered_instances.push((node, cluster_view.now));
             }
@@ -328,11 +312,11 @@ impl NodeRepairController {
         let (now, seen) = (turn.now(), turn.seen);
         let watched = self.auto_repairable_nodes(seen).collect_vec();
         for node in watched {
-            let place = pool_and_slot(node, seen);
+            let slot = pool_and_slot(node, seen);
             if seen.node(node).is_some_and(|object| object.ready == NodeReady::True) {
-                self.slots_awaiting_replacement.retain(|other| *other != place);
+                self.slots_awaiting_replacement.retain(|other| *other != slot);
             }
-            let given_up = self.slots_awaiting_replacement.iter().filter(|other| **other == place).count()
+            let given_up = self.slots_awaiting_replacement.iter().filter(|other| **other == slot).count()
                 >= self.max_repair_rounds;
             let known = self.repairs.iter().any(|repair| repair.node == node);
             if seen.instance(node).master.is_some_and(|master| !self.can_replace_control_plane_node(master, seen)) {
@@ -360,7 +344,7 @@ impl NodeRepairController {
         }
     }
 
-    /// Advances a node's repair. Returns whether the node is still under repair.
+    /// Advances a node's repair. Returns false once the node has recovered or its instance is gone.
     fn advance_repair(&mut self, repair: &mut NodeUnderRepair, turn: &mut ActorTurn<'_, '_>) -> bool {
         let (now, node) = (turn.now(), repair.node);
         loop {
@@ -373,39 +357,32 @@ impl NodeRepairController {
                     turn.remark(why);
                 }
                 repair.drain = None;
-            } else if self.repair_due_at(node, turn.seen).is_none() {
-                // A node that has recovered needs no further repair, unless it was drained.
-                if repair.next_action_index > 0 && self.actions[repair.next_action_index - 1] == RepairAction::Drain {
-                    // A drained node is replaced anyway, so fall through to the next action.
-                } else {
+            } else if self.actions[..repair.next_action_index].last() != Some(&RepairAction::Drain) {
+                // A node that has recovered needs no further repair. A drained node is replaced even if it recovers.
+                if self.repair_due_at(node, turn.seen).is_none() {
                     return false;
                 }
-            } else if repair.next_action_index > 0
-                && self.actions[repair.next_action_index - 1] != RepairAction::Drain
-                && now < repair.action_started_at + self.delay_between_actions
-            {
-                return true;
+                if repair.next_action_index > 0 && now < repair.action_started_at + self.delay_between_actions {
+                    return true;
+                }
             }
-            let Some(cure) = self.actions.get(repair.next_action_index) else { return true };
+            let Some(action) = self.actions.get(repair.next_action_index) else { return true };
             repair.next_action_index += 1;
             repair.action_started_at = now;
-            match cure {
-                RepairAction::Drain => repair.drain = Some(Drain::cordon_first(node, self.drain)),
-                RepairAction::Reboot => {
-                    turn.give(Command::Reboot(node));
-                    return true;
+            let command = match action {
+                RepairAction::Drain => {
+                    repair.drain = Some(Drain::cordon_first(node, self.drain));
+                    continue;
                 }
-                RepairAction::Reimage => {
-                    turn.give(Command::Reimage(node));
-                    return true;
-                }
+                RepairAction::Reboot => Command::Reboot(node),
+                RepairAction::Reimage => Command::Reimage(node),
                 RepairAction::Replace => {
-                    turn.give(Command::Terminate(node));
                     self.slots_awaiting_replacement.push(pool_and_slot(node, turn.seen));
-                    // The node stays under repair until its instance is gone.
-                    return true;
+                    Command::Terminate(node)
                 }
-            }
+            };
+            turn.give(command);
+            return true;
         }
     }
 
@@ -441,8 +418,8 @@ fn pool_and_slot(node: NodeId, cluster_view: &ReportedState<'_>) -> (Option<Pool
 
 impl Actor for NodeRepairController {
     fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
-        let mut numbers = self.command_ids;
-        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
+        let mut command_ids = self.command_ids;
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut command_ids);
         if seen.api.is_ok() {
             self.track_unregistered_instances(seen);
             self.advance_repairs(&mut turn);
@@ -452,9 +429,7 @@ impl Actor for NodeRepairController {
             }
         }
         self.register_wakeups(&mut turn);
-        let wait = turn.wait;
-        self.command_ids = numbers;
-        wait
+        turn.finish(&mut self.command_ids)
     }
 
     fn boxed_clone(&self) -> Box<dyn Actor> {

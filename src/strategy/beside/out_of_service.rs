@@ -61,8 +61,8 @@ impl OutOfServiceTainter {
 
 impl Actor for OutOfServiceTainter {
     fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
-        let mut numbers = self.command_ids;
-        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
+        let mut command_ids = self.command_ids;
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut command_ids);
         let mut next = Time::NEVER;
         if seen.api.is_ok() {
             for (node, machine) in seen.instances() {
@@ -84,9 +84,7 @@ impl Actor for OutOfServiceTainter {
         if next != Time::NEVER {
             turn.until(next);
         }
-        let wait = turn.wait;
-        self.command_ids = numbers;
-        wait
+        turn.finish(&mut self.command_ids)
     }
 
     fn boxed_clone(&self) -> Box<dyn Actor> {

@@ -84,11 +84,8 @@ impl NodeFreeCapacity {
     /// Returns the node's utilization in thousandths: the larger of its requested CPU and memory fractions.
     pub(super) fn utilization_permille(&self) -> u32 {
         let NodeCapacity { cpu, memory, .. } = self.capacity;
-        scaled_used_fraction(self.free_millicores, cpu, 1000).max(scaled_used_fraction(
-            self.free_memory_mib,
-            memory,
-            1000,
-        ))
+        let cpu_permille = scaled_used_fraction(self.free_millicores, cpu, 1000);
+        cpu_permille.max(scaled_used_fraction(self.free_memory_mib, memory, 1000))
     }
 
     /// Returns the node's requested CPU, memory and pod count as percentages of its capacity.
@@ -198,10 +195,6 @@ impl SchedulingSnapshot {
 /// Returns the workload of each pod that must be rescheduled if `node` is removed. DaemonSet pods are excluded.
 pub(super) fn apps_of_pods_to_reschedule(node: NodeId, cluster_view: &ReportedState<'_>) -> Vec<AppId> {
     let live = |pod: &PodId| cluster_view.pod(*pod).filter(|object| object.is_live()).map(|object| object.app);
-    cluster_view
-        .pods_on(node)
-        .iter()
-        .filter_map(live)
-        .filter(|app| !cluster_view.spec.apps[*app].is_daemon())
-        .collect_vec()
+    let apps = cluster_view.pods_on(node).iter().filter_map(live);
+    apps.filter(|app| !cluster_view.spec.apps[*app].is_daemon()).collect_vec()
 }

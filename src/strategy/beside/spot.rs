@@ -180,8 +180,8 @@ impl SpotInterruptions {
 
 impl Actor for SpotInterruptions {
     fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
-        let mut numbers = self.command_ids;
-        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
+        let mut command_ids = self.command_ids;
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut command_ids);
         if turn.now() >= self.next_notice_at {
             self.send_interruption_notice(&mut turn);
         }
@@ -193,9 +193,7 @@ impl Actor for SpotInterruptions {
                 drain.arm(&mut turn);
             }
         }
-        let wait = turn.wait;
-        self.command_ids = numbers;
-        wait
+        turn.finish(&mut self.command_ids)
     }
 
     fn boxed_clone(&self) -> Box<dyn Actor> {

@@ -141,7 +141,7 @@ pub(super) struct BlueGreenController {
 
 impl BlueGreenController {
     pub(super) fn new(request: &RolloutRequest, values: &SettingValues) -> BlueGreenController {
-        let is = BlueGreenSettings {
+        let settings = BlueGreenSettings {
             auto_promotion: values.flag("auto_promotion"),
             auto_promotion_delay: values.span("auto_promotion_after"),
             post_promotion_analysis: values.flag("post_analysis"),
@@ -154,7 +154,7 @@ impl BlueGreenController {
         BlueGreenController {
             request: request.clone(),
             name: Name::new("rollout").with(Name::new(&request.name)),
-            settings: is,
+            settings,
             command_ids: CommandIds::default(),
             write_queue: SerialWrites::default(),
             state: RolloutState::Idle,
@@ -305,8 +305,8 @@ impl BlueGreenController {
 
 impl Actor for BlueGreenController {
     fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
-        let mut numbers = self.command_ids;
-        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
+        let mut command_ids = self.command_ids;
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut command_ids);
         while self.write_queue.is_free(&mut turn) {
             if !self.reconcile(&mut turn) {
                 if !matches!(self.state, RolloutState::Idle | RolloutState::Done) {
@@ -315,9 +315,7 @@ impl Actor for BlueGreenController {
                 break;
             }
         }
-        let wait = turn.wait;
-        self.command_ids = numbers;
-        wait
+        turn.finish(&mut self.command_ids)
     }
 
     fn api_rate(&self) -> (u32, u32) {

@@ -106,7 +106,7 @@ enum ReconcileResult {
 
 impl CanaryController {
     fn new(request: &RolloutRequest, values: &SettingValues) -> CanaryController {
-        let is = CanarySettings {
+        let settings = CanarySettings {
             steps: steps(values.text("steps")).unwrap_or_default(),
             has_traffic_router: values.choice("router") == "mesh",
             max_surge: values.int_or_percent("max_surge"),
@@ -123,7 +123,7 @@ impl CanaryController {
         CanaryController {
             request: request.clone(),
             name: Name::new("rollout").with(Name::new(&request.name)),
-            settings: is,
+            settings,
             command_ids: CommandIds::default(),
             write_queue: SerialWrites::default(),
             state: CanaryState::Idle,
@@ -432,8 +432,8 @@ impl CanaryController {
 
 impl Actor for CanaryController {
     fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
-        let mut numbers = self.command_ids;
-        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
+        let mut command_ids = self.command_ids;
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut command_ids);
         while self.write_queue.is_free(&mut turn) {
             match self.reconcile(&mut turn) {
                 ReconcileResult::RequeueNow => {}
@@ -446,9 +446,7 @@ impl Actor for CanaryController {
                 ReconcileResult::Wait => break,
             }
         }
-        let wait = turn.wait;
-        self.command_ids = numbers;
-        wait
+        turn.finish(&mut self.command_ids)
     }
 
     fn api_rate(&self) -> (u32, u32) {

@@ -162,7 +162,7 @@ struct Flagger {
 
 impl Flagger {
     fn new(request: &RolloutRequest, values: &SettingValues) -> Flagger {
-        let is = FlaggerSettings {
+        let settings = FlaggerSettings {
             interval: values.span("interval"),
             failed_check_threshold: values.count("threshold") as u32,
             step_weight: values.count("step_weight") as u32,
@@ -174,7 +174,7 @@ impl Flagger {
         Flagger {
             request: request.clone(),
             name: Name::new("rollout").with(Name::new(&request.name)),
-            settings: is,
+            settings,
             command_ids: CommandIds::default(),
             write_queue: SerialWrites::default(),
             phase: CanaryPhase::Initialized,
@@ -216,14 +216,13 @@ impl Flagger {
             CanaryPhase::Initialized | CanaryPhase::Creating | CanaryPhase::Done => {}
             CanaryPhase::Progressing => self.advance_canary(turn),
             CanaryPhase::Promoting => self.advance_promotion(turn),
-            CanaryPhase::Finalising(sound) => {
+            CanaryPhase::Finalising(is_promoted) => {
                 self.send_command(DeliveryChange::Scale { set: self.canary, replicas: 0 });
-                self.write_queue.end(match sound {
-                    true => Ok(()),
-                    false => Err(format!("Flagger rolled back {}", self.request.name)),
-                });
-                if sound {
+                if is_promoted {
+                    self.write_queue.end(Ok(()));
                     turn.orders.rollouts.push((self.request.app, RolloutStage::Completed, 100));
+                } else {
+                    self.write_queue.end(Err(format!("Flagger rolled back {}", self.request.name)));
                 }
                 self.phase = CanaryPhase::Done;
             }
@@ -274,14 +273,8 @@ impl Flagger {
 
     fn canary_metrics_pass(&mut self, turn: &ActorTurn<'_, '_>) -> bool {
         self.measurement_count += 1;
-        let finding = self.settings.metric_thresholds.measure(
-            self.request.app,
-            self.name,
-            self.canary,
-            self.measurement_count,
-            turn,
-        );
-        finding == MeasurementResult::Passed
+        let (thresholds, app) = (self.settings.metric_thresholds, self.request.app);
+        thresholds.measure(app, self.name, self.canary, self.measurement_count, turn) == MeasurementResult::Passed
     }
 
     fn advance_promotion(&mut self, turn: &mut ActorTurn<'_, '_>) {
@@ -326,8 +319,8 @@ impl Flagger {
 
 impl Actor for Flagger {
     fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
-        let mut numbers = self.command_ids;
-        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
+        let mut command_ids = self.command_ids;
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut command_ids);
         let ticks = self.analysis_poll_schedule(&turn);
         if self.write_queue.is_free(&mut turn) {
             if self.phase == CanaryPhase::Creating {
@@ -339,14 +332,10 @@ impl Actor for Flagger {
             let _ = self.write_queue.is_free(&mut turn);
         }
         if self.phase != CanaryPhase::Done {
-            let first =
-                if self.phase == CanaryPhase::Initialized { self.request.at.max(turn.now()) } else { turn.now() };
-            let next = if first > turn.now() { ticks.from(first) } else { ticks.after(turn.now()) };
-            turn.until(next);
+            let awaits_start = self.phase == CanaryPhase::Initialized && self.request.at > turn.now();
+            turn.until(if awaits_start { ticks.from(self.request.at) } else { ticks.after(turn.now()) });
         }
-        let wait = turn.wait;
-        self.command_ids = numbers;
-        wait
+        turn.finish(&mut self.command_ids)
     }
 
     fn boxed_clone(&self) -> Box<dyn Actor> {

@@ -89,11 +89,8 @@ impl DrainError {
         match self {
             DrainError::Cordon(error) => format!("error cordoning node: {}", error.name()),
             DrainError::DaemonSet(pod) | DrainError::Unmanaged(pod) | DrainError::LocalData(pod) => {
-                format!(
-                    "cannot delete {}: {}",
-                    self.filter_rejection_text_and_pod().map_or("", |(why, _)| why),
-                    name(pod)
-                )
+                let why = self.filter_rejection_text_and_pod().map_or("", |(why, _)| why);
+                format!("cannot delete {why}: {}", name(pod))
             }
             DrainError::List(error) => format!("error listing pods: {}", error.name()),
             DrainError::Evict(pod, error) => format!("error when evicting pod {}: {}", name(pod), error.name()),
@@ -194,13 +191,7 @@ enum DrainState {
 impl Drain {
     /// Creates a drain that cordons the node before evicting its pods.
     pub fn cordon_first(node: NodeId, settings: DrainSettings) -> Drain {
-        Drain {
-            node,
-            settings: Box::new(settings),
-            honored_annotations: HonoredAnnotations::Nothing,
-            stage: DrainState::Cordoning(None),
-            cached_wakeups: None,
-        }
+        Drain { stage: DrainState::Cordoning(None), ..Drain::of_cordoned(node, settings) }
     }
 
     /// Creates a drain that skips the cordon, for a node that is already cordoned.
@@ -233,10 +224,10 @@ impl Drain {
     /// Advances the drain as far as possible. Returns the result once every pod's task has finished.
     #[inline]
     pub fn step(&mut self, turn: &mut ActorTurn<'_, '_>) -> Option<DrainResult> {
-        let Some(rest) = self.cached_wakeups.as_ref().filter(|rest| self.is_wakeup_cache_valid(rest, turn)) else {
+        let Some(cache) = self.cached_wakeups.as_ref().filter(|cache| self.is_wakeup_cache_valid(cache, turn)) else {
             return self.advance_drain(turn);
         };
-        let answered = rest.pending_command_ids.is_some_and(|(from, to)| turn.answers_any(from, to));
+        let answered = cache.pending_command_ids.is_some_and(|(from, to)| turn.answers_any(from, to));
         if !answered || self.try_blocked_eviction_fast_path(turn) { None } else { self.advance_drain(turn) }
     }
 
@@ -244,22 +235,23 @@ impl Drain {
     /// valid. A PDB rejects a node's pods one after another. The first rejection sets the retry time for all of them,
     /// and the last response refreshes the list of blocked pods.
     fn try_blocked_eviction_fast_path(&mut self, turn: &mut ActorTurn<'_, '_>) -> bool {
-        let (DrainState::RemovingPods { deadline, tasks, .. }, Some(rest)) = (&mut self.stage, &self.cached_wakeups)
+        let (DrainState::RemovingPods { deadline, tasks, .. }, Some(cache)) = (&mut self.stage, &self.cached_wakeups)
         else {
             return false;
         };
         let Some(order) = turn
             .id_if_only_response_is_pdb_denial()
-            .filter(|order| rest.pending_command_ids.is_some_and(|(_, last)| *order < last))
+            .filter(|order| cache.pending_command_ids.is_some_and(|(_, last)| *order < last))
         else {
             return false;
         };
         use EvictionState::RequestInFlight;
-        let asks = |it: &&mut EvictionTask| matches!(it.state, RequestInFlight { command_id: id, .. } if id == order);
-        let Some(task) = tasks.iter_mut().find(asks) else { return false };
+        let was_rejected =
+            |it: &&mut EvictionTask| matches!(it.state, RequestInFlight { command_id: id, .. } if id == order);
+        let Some(task) = tasks.iter_mut().find(was_rejected) else { return false };
         let poll = task.retry_schedule(&self.settings);
         let is_awaited =
-            rest.retry_schedules.contains(&poll) && rest.recheck_at <= poll.after(turn.now()).min(task.bypass_pdb_at);
+            cache.retry_schedules.contains(&poll) && cache.recheck_at <= poll.after(turn.now()).min(task.bypass_pdb_at);
         if is_awaited {
             task.advance_and_cache_poll_times(self.node, &self.settings, *deadline, turn);
         }
@@ -269,22 +261,20 @@ impl Drain {
     fn advance_drain(&mut self, turn: &mut ActorTurn<'_, '_>) -> Option<DrainResult> {
         self.advance_cordon(turn);
         self.list_pods_to_evict(turn);
-        let moved = self
+        let pods_changed = self
             .cached_wakeups
             .as_ref()
-            .is_some_and(|rest| rest.pod_count_and_last_pod != self.bound_pod_count_and_last_pod(turn.seen));
+            .is_some_and(|cache| cache.pod_count_and_last_pod != self.bound_pod_count_and_last_pod(turn.seen));
         let drained = match &mut self.stage {
             DrainState::Cordoning(_) | DrainState::ListingPods => None,
             DrainState::Failed(errors) => Some(DrainResult { pods: 0, retries429: 0, errors: std::mem::take(errors) }),
-            DrainState::RemovingPods { deadline, slow_drain_alert_at: alert, earliest_finish: least, tasks } => {
-                if turn.now() >= *alert {
-                    *alert = Time::NEVER;
-                    turn.remark(format!(
-                        "alert: drain of node {} has not finished yet",
-                        turn.seen.instance(self.node).label
-                    ));
+            DrainState::RemovingPods { deadline, slow_drain_alert_at, earliest_finish, tasks } => {
+                if turn.now() >= *slow_drain_alert_at {
+                    *slow_drain_alert_at = Time::NEVER;
+                    let label = &turn.seen.instance(self.node).label;
+                    turn.remark(format!("alert: drain of node {label} has not finished yet"));
                 }
-                if moved {
+                if pods_changed {
                     mark_tasks_of_gone_pods(tasks, turn.seen.pods_on(self.node));
                 }
                 for task in tasks.iter_mut() {
@@ -293,22 +283,22 @@ impl Drain {
                     }
                 }
                 evict_critical_pods_after_others(tasks, &self.settings, turn);
-                drain_result_if_finished(tasks).filter(|_| turn.now() >= *least)
+                drain_result_if_finished(tasks).filter(|_| turn.now() >= *earliest_finish)
             }
         };
         match (self.build_wakeup_cache(turn.seen), &mut self.cached_wakeups) {
-            (Some(new), Some(rest)) => **rest = new,
-            (new, rest) => *rest = new.map(Box::new),
+            (Some(new), Some(cache)) => **cache = new,
+            (new, cache) => *cache = new.map(Box::new),
         }
         drained
     }
 
     /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub fn arm(&self, turn: &mut ActorTurn<'_, '_>) {
-        if let Some(rest) = &self.cached_wakeups {
-            turn.part(&rest.wakeups);
-            if turn.seen.store().revision() != rest.seen_revision {
-                rest.retry_schedules.iter().for_each(|poll| turn.until(poll.after(turn.now())));
+        if let Some(cache) = &self.cached_wakeups {
+            turn.part(&cache.wakeups);
+            if turn.seen.store().revision() != cache.seen_revision {
+                cache.retry_schedules.iter().for_each(|poll| turn.until(poll.after(turn.now())));
             }
         }
     }
@@ -325,23 +315,21 @@ impl Drain {
     }
 
     fn build_wakeup_cache(&self, cluster_view: &ReportedState<'_>) -> Option<CachedWakeupConditions> {
-        let DrainState::RemovingPods { deadline, slow_drain_alert_at: alert, earliest_finish: least, tasks } =
-            &self.stage
-        else {
+        let DrainState::RemovingPods { deadline, slow_drain_alert_at, earliest_finish, tasks } = &self.stage else {
             return None;
         };
-        let (mut held, mut asked, mut retries) = (WakeupSet::with_capacity(tasks.len()), None, Vec::new());
-        held.wake_no_later_than(*alert);
-        if cluster_view.now < *least && drain_result_if_finished(tasks).is_some() {
-            held.wake_no_later_than(*least);
-            held.add_wait_reason(WaitReason::Pause);
+        let (mut wakeups, mut pending_ids, mut retries) = (WakeupSet::with_capacity(tasks.len()), None, Vec::new());
+        wakeups.wake_no_later_than(*slow_drain_alert_at);
+        if cluster_view.now < *earliest_finish && drain_result_if_finished(tasks).is_some() {
+            wakeups.wake_no_later_than(*earliest_finish);
+            wakeups.add_wait_reason(WaitReason::Pause);
         }
         for task in tasks {
-            task.register_wakeups(self.node, &self.settings, *deadline, cluster_view, &mut held);
+            task.register_wakeups(self.node, &self.settings, *deadline, cluster_view, &mut wakeups);
             match task.state {
                 EvictionState::RequestInFlight { command_id: order, .. } => {
-                    let (from, to) = asked.unwrap_or((order, order));
-                    asked = Some((order.min(from), order.max(to)));
+                    let (from, to) = pending_ids.unwrap_or((order, order));
+                    pending_ids = Some((order.min(from), order.max(to)));
                 }
                 EvictionState::BlockedByPdb { .. } => {
                     let poll = task.retry_schedule(&self.settings);
@@ -356,13 +344,13 @@ impl Drain {
                 | EvictionState::Finished(_) => {}
             }
         }
-        let part = held.into_subtask_wakeups();
-        let by_time_too = self.settings.skip_wait.is_some() || self.settings.attempts.is_some();
-        let until = if by_time_too { Time::ZERO } else { part.alarm().unwrap_or(Time::NEVER) };
+        let part = wakeups.into_subtask_wakeups();
+        let depends_on_time = self.settings.skip_wait.is_some() || self.settings.attempts.is_some();
+        let until = if depends_on_time { Time::ZERO } else { part.alarm().unwrap_or(Time::NEVER) };
         Some(CachedWakeupConditions {
             wakeups: part,
             recheck_at: until,
-            pending_command_ids: asked,
+            pending_command_ids: pending_ids,
             retry_schedules: retries,
             seen_revision: cluster_view.store().revision(),
             pod_count_and_last_pod: self.bound_pod_count_and_last_pod(cluster_view),
@@ -429,13 +417,9 @@ impl Drain {
             }
         };
         let tasks = pods.iter().map(&mut task).collect::<Vec<_>>();
-        let alert = self.settings.alert.map_or(Time::NEVER, |alert| now + alert);
-        self.stage = DrainState::RemovingPods {
-            deadline,
-            slow_drain_alert_at: alert,
-            earliest_finish: now + self.settings.least,
-            tasks,
-        };
+        let slow_drain_alert_at = self.settings.alert.map_or(Time::NEVER, |alert| now + alert);
+        let earliest_finish = now + self.settings.least;
+        self.stage = DrainState::RemovingPods { deadline, slow_drain_alert_at, earliest_finish, tasks };
     }
 }
 

@@ -122,10 +122,10 @@ impl EvictionTask {
         turn: &mut ActorTurn<'_, '_>,
     ) {
         let now = turn.now();
-        if let EvictionState::RequestInFlight { command_id: order, sent_at: asked, seen_revision: known } = self.state
+        if let EvictionState::RequestInFlight { command_id: order, sent_at, seen_revision } = self.state
             && let Some(result) = turn.answer(order)
         {
-            self.state = self.state_after_response(result, asked, known, now);
+            self.state = self.state_after_response(result, sent_at, seen_revision, now);
         }
         match self.state {
             EvictionState::ProtectedByAnnotation(_) if self.is_pod_gone => self.state = EvictionState::Finished(None),
@@ -144,14 +144,14 @@ impl EvictionTask {
             EvictionState::BlockedByPdb { .. } if now >= self.bypass_pdb_at => {
                 self.state = evict_or_delete_pod(self.pod, true, settings, turn)
             }
-            EvictionState::BlockedByPdb { sent_at: asked, seen_revision: known } => {
+            EvictionState::BlockedByPdb { sent_at, seen_revision } => {
                 let poll = self.retry_schedule(settings);
-                if now > asked && poll.ticks_at(now) && self.is_within_drain_attempt(settings, now) {
+                if now > sent_at && poll.ticks_at(now) && self.is_within_drain_attempt(settings, now) {
                     self.retries = poll.passed(now);
                     if now >= deadline {
                         self.retries = self.retries.saturating_sub(1);
                         self.state = EvictionState::Finished(Some(DrainError::Refused(self.pod)));
-                    } else if eviction_response_may_differ(turn.seen, known) {
+                    } else if eviction_response_may_differ(turn.seen, seen_revision) {
                         let script = turn.command_time(settings.retry_time);
                         self.state = match turn.command_time(settings.command_time) + script {
                             Span::ZERO => evict_or_delete_pod(self.pod, settings.past_budgets, settings, turn),
@@ -209,9 +209,9 @@ impl EvictionTask {
         cluster_view: &ReportedState<'_>,
     ) -> Time {
         let Some(skip) = settings.skip_wait else { return Time::NEVER };
-        let silent = cluster_view.node(node).is_some_and(|object| object.ready == NodeReady::Unknown);
+        let is_unreachable = cluster_view.node(node).is_some_and(|object| object.ready == NodeReady::Unknown);
         let deleting = cluster_view.pod(self.pod).and_then(|object| object.deleting);
-        match (deleting, silent || !skip.unreachable) {
+        match (deleting, is_unreachable || !skip.unreachable) {
             (Some(since), true) => since + skip.after,
             (Some(_) | None, _) => Time::NEVER,
         }
@@ -253,21 +253,19 @@ impl EvictionTask {
             EvictionState::AwaitingNonCriticalPods
             | EvictionState::RequestInFlight { .. }
             | EvictionState::Finished(_) => return,
-            EvictionState::BlockedByPdb { seen_revision: known, .. } => {
+            EvictionState::BlockedByPdb { seen_revision, .. } => {
                 wakeups.add_wait_reason(WaitReason::BudgetSpent { pod: self.pod });
                 wakeups.wake_no_later_than(self.bypass_pdb_at);
                 wakeups.wake_on_change(self.retry_schedule(settings), WatchedState::Anything);
-                (self.retry_schedule(settings), eviction_response_may_differ(cluster_view, known))
+                (self.retry_schedule(settings), eviction_response_may_differ(cluster_view, seen_revision))
             }
             EvictionState::Terminating { since } => {
                 let poll = deletion_poll_schedule(since, settings);
                 wakeups.add_wait_reason(WaitReason::Terminating { pod: self.pod });
                 wakeups.wake_on_change(poll, WatchedState::End(self.pod));
                 if let Some(skip) = settings.skip_wait {
-                    wakeups.wake_no_later_than(
-                        poll.from(self.stop_waiting_for_pod_at(node, settings, cluster_view))
-                            .max(poll.after(cluster_view.now)),
-                    );
+                    let gives_up_at = self.stop_waiting_for_pod_at(node, settings, cluster_view);
+                    wakeups.wake_no_later_than(poll.from(gives_up_at).max(poll.after(cluster_view.now)));
                     if skip.unreachable {
                         wakeups.wake_on_change(poll, WatchedState::Machines);
                     }
@@ -275,13 +273,8 @@ impl EvictionTask {
                 (poll, self.final_state_if_polled_now(cluster_view).is_some())
             }
         };
-        let next = || {
-            if self.poll_times.next_poll > cluster_view.now {
-                self.poll_times.next_poll
-            } else {
-                poll.after(cluster_view.now)
-            }
-        };
+        let cached_poll = self.poll_times.next_poll;
+        let next = || if cached_poll > cluster_view.now { cached_poll } else { poll.after(cluster_view.now) };
         wakeups.wake_no_later_than(if deadline > cluster_view.now { self.poll_times.deadline_poll } else { next() });
         if has_changed {
             wakeups.wake_no_later_than(self.next_poll_in_drain_attempt(settings, next()));
@@ -300,11 +293,8 @@ pub(super) fn evict_or_delete_pod(
     let shorter = settings.grace_max.filter(|most| own > *most);
     let grace = forced.or(settings.grace).or(shorter);
     let order = turn.give(if bypass_pdbs { Command::Delete { pod, grace } } else { Command::Evict { pod, grace } });
-    EvictionState::RequestInFlight {
-        command_id: order,
-        sent_at: turn.now(),
-        seen_revision: turn.seen.store().revision(),
-    }
+    let seen_revision = turn.seen.store().revision();
+    EvictionState::RequestInFlight { command_id: order, sent_at: turn.now(), seen_revision }
 }
 
 fn deletion_poll_schedule(since: Time, settings: &DrainSettings) -> Poll {

@@ -60,10 +60,8 @@ impl CommandBatch {
         if let (Some(error), false) = (self.last_error, retry_failures) {
             return Some(Err(error));
         }
-        // Do not retry while the API server is unreachable.
-        let again =
-            turn.now() > self.last_sent_at && self.retry_schedule().ticks_at(turn.now()) && turn.seen.api.is_ok();
-        let due = !self.started || again;
+        let is_retry_due = turn.now() > self.last_sent_at && self.retry_schedule().ticks_at(turn.now());
+        let due = !self.started || is_retry_due && turn.seen.api.is_ok();
         if due && !self.unsent.is_empty() {
             (self.started, self.last_sent_at, self.last_error) = (true, turn.now(), None);
             for command in std::mem::take(&mut self.unsent) {

@@ -63,8 +63,7 @@ impl DrainInProgress {
         let drained = self.drain.step(turn)?;
         let label = &turn.seen.instance(node).label;
         if drained.retries429 > 0 {
-            let text = drained.told(label);
-            turn.remark(text);
+            turn.remark(drained.told(label));
         }
         let Some(text) = drained.failure(label, turn.seen) else { return Some(Ok(())) };
         if self.is_force_deleting || (failed_only_by_timeout(&drained) && drain_config.on_deadline == OnDeadline::GoOn)
@@ -105,13 +104,13 @@ impl DrainInProgress {
 }
 
 fn classify_drain_failure(text: String, drained: &DrainResult) -> DrainFailure {
-    let settled = |error: &DrainError| {
+    let is_permanent = |error: &DrainError| {
         error.is_filter_rejection() || matches!(error, DrainError::Evict(_, ApiError::SeveralBudgets))
     };
-    DrainFailure { message: text, retry_is_futile: drained.errors.iter().all(settled) }
+    DrainFailure { message: text, retry_is_futile: drained.errors.iter().all(is_permanent) }
 }
 
 fn failed_only_by_timeout(drained: &DrainResult) -> bool {
-    let late = |error: &DrainError| matches!(error, DrainError::Refused(_) | DrainError::Terminating(_));
-    !drained.errors.is_empty() && drained.errors.iter().all(late)
+    let is_timeout = |error: &DrainError| matches!(error, DrainError::Refused(_) | DrainError::Terminating(_));
+    !drained.errors.is_empty() && drained.errors.iter().all(is_timeout)
 }

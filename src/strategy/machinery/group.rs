@@ -5,6 +5,7 @@ mod concurrency;
 mod prepare;
 mod rollback;
 
+use std::borrow::Cow;
 use std::collections::VecDeque;
 
 use super::arrival::{InstanceRef, UpgradeGroup};
@@ -18,7 +19,6 @@ use super::rollback_steps;
 use super::select::{NodesToUpgrade, select_nodes_to_upgrade, surplus_instance_count};
 use crate::base::{Collect, Time};
 use crate::strategy::turn::ActorTurn;
-use crate::strategy::wait::WaitReason;
 use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
 use crate::world::messages::fact::StepPhase;
@@ -122,26 +122,27 @@ impl GroupUpgrade {
         turn: &ActorTurn<'_, '_>,
     ) -> Option<GroupUpgrade> {
         let seen = turn.seen;
-        let NodesToUpgrade { nodes, partly_upgraded: half_way, group_size: size } =
+        let NodesToUpgrade { nodes, partly_upgraded, group_size } =
             select_nodes_to_upgrade(group, stage, plan_start, turn);
         // Only a single node pool or the control plane can have surge nodes.
-        let launches = matches!(group, UpgradeGroup::Masters | UpgradeGroup::Workers(_));
+        let can_surge = matches!(group, UpgradeGroup::Masters | UpgradeGroup::Workers(_));
         let (own, others): (Vec<NodeId>, Vec<NodeId>) =
-            leftover_surge_nodes.iter().partition(|node| launches && group.has(seen.instance(**node), seen));
+            leftover_surge_nodes.iter().partition(|node| can_surge && group.has(seen.instance(**node), seen));
         *leftover_surge_nodes = others;
-        let surplus = if own.is_empty() { 0 } else { surplus_instance_count(group, seen) };
+        let surplus_instances = if own.is_empty() { 0 } else { surplus_instance_count(group, seen) };
         // A crashed upgrade tool may have upgraded every node but not yet removed the surge nodes.
-        let shrinks = |last: &FinalStep| matches!(last, FinalStep::RemoveExtras(_) | FinalStep::ShrinkGroup(_));
-        let unfinished = !own.is_empty() && stage.finish.iter().any(shrinks);
-        (!nodes.is_empty() || unfinished).then(|| GroupUpgrade {
+        let removes_surge_nodes =
+            |step: &FinalStep| matches!(step, FinalStep::RemoveExtras(_) | FinalStep::ShrinkGroup(_));
+        let has_surge_to_remove = !own.is_empty() && stage.finish.iter().any(removes_surge_nodes);
+        (!nodes.is_empty() || has_surge_to_remove).then(|| GroupUpgrade {
             group,
             drain_options: ExtraDrainOptions::DEFAULT,
-            surplus_instances: surplus,
-            initial_size: size.saturating_sub(own.len()),
+            surplus_instances,
+            initial_size: group_size.saturating_sub(own.len()),
             pending: nodes.iter().copied().collect(),
             rollback_reason: String::new(),
             selected: nodes,
-            partly_upgraded: half_way,
+            partly_upgraded,
             running: Vec::new(),
             start_time: None,
             waiting_since: plan_start,
@@ -183,51 +184,70 @@ impl GroupUpgrade {
     }
 
     fn advance_node_upgrades(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) {
-        let (back, on_error) = match self.state {
-            GroupState::RollbackRemoveNewNodes => (
-                rollback_steps::new_node_removal_steps(self.group, stage),
-                rollback_steps::rollback_error_policy(self.group),
-            ),
-            _ => (Vec::new(), stage.on_error),
+        let on_error = if let GroupState::RollbackRemoveNewNodes = self.state {
+            rollback_steps::rollback_error_policy(self.group)
+        } else {
+            stage.on_error
         };
-        let steps = node_steps_for_state(&self.state, stage, &back);
-        let (group, extras, size) = (self.group, self.surge_nodes.as_slice(), self.initial_size);
-        let (claimed, left_over) = (&mut self.claimed_slots, &mut self.leftover_surge_nodes);
-        let surging = self.running.iter().filter(|unit| unit.has_surge_node()).count();
-        let taken = self.running.iter().any(|unit| unit.passed_etcd_quorum_check() && unit.result().is_none());
-        let last = |running: &[NodeUpgrade]| {
-            let under_way = running.iter().filter(|unit| unit.result().is_none());
-            under_way.map(NodeUpgrade::step_index).min().filter(|_| stage.in_step)
+        let slowest_step = |running: &[NodeUpgrade]| {
+            let unfinished = running.iter().filter(|upgrade| upgrade.result().is_none());
+            unfinished.map(NodeUpgrade::step_index).min().filter(|_| stage.in_step)
         };
-        let held_at = last(&self.running);
-        let mut context = GroupUpgradeContext {
-            group,
+        let steps = self.current_node_steps(stage);
+        let (running, mut context) = self.node_upgrades_and_context(stage, &on_error);
+        context.surge_replacement_count = running.iter().filter(|upgrade| upgrade.has_surge_node()).count();
+        context.is_quorum_guard_held =
+            running.iter().any(|upgrade| upgrade.passed_etcd_quorum_check() && upgrade.result().is_none());
+        context.lockstep_step_index = slowest_step(running);
+        let mut released_quorum_guard = false;
+        for upgrade in running.iter_mut() {
+            let (had_surge_node, had_guard) = (upgrade.has_surge_node(), upgrade.passed_etcd_quorum_check());
+            let was_running = upgrade.result().is_none();
+            upgrade.advance_all_steps(&steps, &mut context, turn);
+            context.surge_replacement_count += usize::from(!had_surge_node && upgrade.has_surge_node());
+            context.is_quorum_guard_held |= !had_guard && upgrade.passed_etcd_quorum_check();
+            released_quorum_guard |= upgrade.passed_etcd_quorum_check() && was_running && upgrade.result().is_some();
+        }
+        // A node that the loop above has already visited may have been waiting for the etcd quorum guard, or for the
+        // slowest node to finish its step. If either wait has ended, advance all nodes again.
+        if released_quorum_guard || slowest_step(running) != context.lockstep_step_index {
+            self.advance_node_upgrades(stage, turn);
+        }
+    }
+
+    /// Borrows the node upgrades in progress together with the state that they share.
+    fn node_upgrades_and_context<'a>(
+        &'a mut self,
+        stage: &'a Stage,
+        on_error: &'a OnError,
+    ) -> (&'a mut [NodeUpgrade], GroupUpgradeContext<'a>) {
+        let context = GroupUpgradeContext {
+            group: self.group,
             stage,
             honored_annotations: self.drain_options.honored_annotations,
             shared_timeout_since: self.start_time.filter(|_| self.drain_options.has_group_wide_timeout),
-            on_error: &on_error,
-            claimed_slots: claimed,
-            surge_nodes: extras,
-            surge_replacement_count: surging,
-            group_size: size,
-            is_quorum_guard_held: taken,
-            leftover_surge_nodes: left_over,
-            lockstep_step_index: held_at,
+            on_error,
+            claimed_slots: &mut self.claimed_slots,
+            surge_nodes: &self.surge_nodes,
+            surge_replacement_count: 0,
+            group_size: self.initial_size,
+            is_quorum_guard_held: false,
+            leftover_surge_nodes: &mut self.leftover_surge_nodes,
+            lockstep_step_index: None,
         };
-        let mut freed = false;
-        for unit in &mut self.running {
-            let (surged, alone, over) =
-                (unit.has_surge_node(), unit.passed_etcd_quorum_check(), unit.result().is_some());
-            unit.advance_all_steps(steps, &mut context, turn);
-            context.surge_replacement_count += usize::from(!surged && unit.has_surge_node());
-            context.is_quorum_guard_held |= !alone && unit.passed_etcd_quorum_check();
-            freed |= unit.passed_etcd_quorum_check() && !over && unit.result().is_some();
+        (&mut self.running, context)
+    }
+
+    /// Returns the steps that each node runs now: those of its upgrade, of a surge node's removal or of a rollback.
+    fn current_node_steps<'s>(&self, stage: &'s Stage) -> Cow<'s, [Step]> {
+        if let GroupState::RollbackRemoveNewNodes = self.state {
+            return rollback_steps::new_node_removal_steps(self.group, stage).into();
         }
-        // Advance the node upgrades again if a control-plane node released the etcd quorum guard, or the slowest node
-        // finished its step. Either may unblock a node that this pass already visited.
-        if freed || last(&self.running) != held_at {
-            self.advance_node_upgrades(stage, turn);
-        }
+        let GroupState::RemovingSurgeNodes(step_index) = self.state else { return Cow::Borrowed(&stage.steps) };
+        Cow::Borrowed(match stage.finish.get(step_index) {
+            Some(FinalStep::RemoveExtras(steps) | FinalStep::ShrinkGroup(steps)) => steps.as_slice(),
+            Some(FinalStep::Soak { .. } | FinalStep::Gate(_) | FinalStep::RetireOld) | None => &[],
+        })
     }
 
     fn next_state(&mut self, stage: &Stage, window_open: bool, turn: &mut ActorTurn<'_, '_>) -> Option<GroupState> {
@@ -236,16 +256,10 @@ impl GroupUpgrade {
         }
         match &mut self.state {
             GroupState::Begin => Some(self.begin_group_upgrade(stage, turn)),
-            GroupState::PreUpgradeCheck(run) => {
-                let run = *run;
-                self.run_pre_upgrade_check(run, stage, turn)
-            }
-            GroupState::AwaitingSurgeNodes(run) => {
-                let run = *run;
-                self.await_surge_nodes(run, stage, turn)
-            }
-            GroupState::MarkingOldNodes(sweep) => {
-                let result = sweep.advance_to_result(matches!(stage.on_error.api, ErrorAction::Retry(_)), turn)?;
+            &mut GroupState::PreUpgradeCheck(check) => self.run_pre_upgrade_check(check, stage, turn),
+            &mut GroupState::AwaitingSurgeNodes(check) => self.await_surge_nodes(check, stage, turn),
+            GroupState::MarkingOldNodes(batch) => {
+                let result = batch.advance_to_result(matches!(stage.on_error.api, ErrorAction::Retry(_)), turn)?;
                 turn.end(self.group.unit(), StepPhase::Premarked);
                 let why = result.err().map(|error| {
                     format!("failed to taint or cordon the old nodes before replacing them: {}", error.name())
@@ -255,37 +269,24 @@ impl GroupUpgrade {
             }
             GroupState::Rolling => self.upgrade_nodes(stage, window_open, turn),
             GroupState::BatchSoak(until) => (turn.now() >= *until).then_some(GroupState::Rolling),
-            GroupState::StartFinishStep(at) => {
-                let at = *at;
-                Some(self.run_post_upgrade_step(at, stage, turn))
-            }
-            GroupState::FinishSoak { step_index: at, until, rolls_back } => {
-                let (next, rolls_back) = (GroupState::StartFinishStep(*at + 1), *rolls_back);
-                (turn.now() >= *until).then(|| {
-                    turn.end(self.group.unit(), StepPhase::Soak);
-                    if rolls_back {
-                        self.start_rollback("the operator found a problem during the soak period", turn)
-                    } else {
-                        next
-                    }
-                })
-            }
-            GroupState::PostUpgradeCheck(at, run) => {
-                let (at, run) = (*at, *run);
-                self.run_post_upgrade_check(at, run, stage, turn)
-            }
-            GroupState::RemovingSurgeNodes(at) => {
-                let at = *at;
-                self.remove_surge_nodes(at, stage, turn)
-            }
-            GroupState::Abort(left) => {
-                let left = left.clone();
-                self.running.retain(|unit| unit.result().is_none());
-                self.running.is_empty().then_some(GroupState::Finished(Err(left)))
+            &mut GroupState::StartFinishStep(index) => Some(self.run_post_upgrade_step(index, stage, turn)),
+            &mut GroupState::FinishSoak { step_index, until, rolls_back } => (turn.now() >= until).then(|| {
+                turn.end(self.group.unit(), StepPhase::Soak);
+                if rolls_back {
+                    self.start_rollback("the operator found a problem during the soak period", turn)
+                } else {
+                    GroupState::StartFinishStep(step_index + 1)
+                }
+            }),
+            &mut GroupState::PostUpgradeCheck(index, check) => self.run_post_upgrade_check(index, check, stage, turn),
+            &mut GroupState::RemovingSurgeNodes(index) => self.remove_surge_nodes(index, stage, turn),
+            GroupState::Abort(reason) => {
+                self.running.retain(|upgrade| upgrade.result().is_none());
+                self.running.is_empty().then(|| GroupState::Finished(Err(reason.clone())))
             }
             // During a rollback, failed commands that restore the old nodes are retried until they succeed.
-            GroupState::RollbackUncordon(sweep) => {
-                sweep.advance_to_result(true, turn).map(|_| GroupState::RollbackRemoveNewNodes)
+            GroupState::RollbackUncordon(batch) => {
+                batch.advance_to_result(true, turn).map(|_| GroupState::RollbackRemoveNewNodes)
             }
             GroupState::RollbackRemoveNewNodes => self.roll_back_next_node(turn),
             GroupState::Finished(_) => None,
@@ -300,35 +301,31 @@ impl GroupUpgrade {
 
     fn run_pre_upgrade_check(
         &mut self,
-        mut run: RunningHealthCheck,
+        mut check: RunningHealthCheck,
         stage: &Stage,
         turn: &mut ActorTurn<'_, '_>,
     ) -> Option<GroupState> {
         let gate = stage.before.as_ref()?;
-        let result = run.evaluate_if_due(gate, self.health_check_scope(), turn);
-        self.state = GroupState::PreUpgradeCheck(run);
-        Some(
-            self.state_after_health_check(result?, gate.class, stage, turn)
-                .unwrap_or_else(|| self.start_group_preparation(stage, turn)),
-        )
+        let result = check.evaluate_if_due(gate, self.health_check_scope(), turn);
+        self.state = GroupState::PreUpgradeCheck(check);
+        let failed = self.state_after_health_check(result?, gate.class, stage, turn);
+        failed.or_else(|| Some(self.start_group_preparation(stage, turn)))
     }
 
     fn run_post_upgrade_check(
         &mut self,
         step_index: usize,
-        mut run: RunningHealthCheck,
+        mut check: RunningHealthCheck,
         stage: &Stage,
         turn: &mut ActorTurn<'_, '_>,
     ) -> Option<GroupState> {
         let Some(FinalStep::Gate(gate)) = stage.finish.get(step_index) else {
             return Some(GroupState::StartFinishStep(step_index + 1));
         };
-        let result = run.evaluate_if_due(gate, self.health_check_scope(), turn);
-        self.state = GroupState::PostUpgradeCheck(step_index, run);
-        Some(
-            self.state_after_health_check(result?, gate.class, stage, turn)
-                .unwrap_or(GroupState::StartFinishStep(step_index + 1)),
-        )
+        let result = check.evaluate_if_due(gate, self.health_check_scope(), turn);
+        self.state = GroupState::PostUpgradeCheck(step_index, check);
+        let failed = self.state_after_health_check(result?, gate.class, stage, turn);
+        failed.or(Some(GroupState::StartFinishStep(step_index + 1)))
     }
 
     fn health_check_scope(&self) -> HealthCheckScope<'_> {
@@ -373,52 +370,50 @@ impl GroupUpgrade {
 
     fn upgrade_nodes(&mut self, stage: &Stage, window_open: bool, turn: &mut ActorTurn<'_, '_>) -> Option<GroupState> {
         let before = self.running.len();
-        if let Some(left) = self.collect_finished_node_upgrades(stage, turn) {
-            return Some(left);
+        if let Some(next_state) = self.collect_finished_node_upgrades(stage, turn) {
+            return Some(next_state);
         }
-        let over = before - self.running.len();
+        let finished_count = before - self.running.len();
         if self.pending.is_empty() {
             return self.running.is_empty().then_some(GroupState::StartFinishStep(0));
         }
         if let Concurrency::Batches { soak, .. } = stage.pace
-            && over > 0
+            && finished_count > 0
             && self.running.is_empty()
             && !soak.is_zero()
         {
             return Some(GroupState::BatchSoak(turn.now() + soak));
         }
-        let begins = if window_open { self.startable_node_upgrade_count(stage, turn) } else { 0 };
+        let startable_count = if window_open { self.startable_node_upgrade_count(stage, turn) } else { 0 };
         let waited = stage.limit.is_some_and(|limit| limit.waited) && self.start_time.is_none();
         let since = if waited { self.waiting_since } else { turn.now() };
-        let under_way = self.running.len();
-        for _ in 0..begins {
+        let running_count = self.running.len();
+        for _ in 0..startable_count {
             let next = self.next_pending_node_index(stage, turn).and_then(|next| self.pending.remove(next));
             let Some(node) = next else { break };
-            let resumed = self.partly_upgraded.iter().find(|(other, _)| *other == node).map_or(0, |(_, at)| *at);
-            self.running.push(NodeUpgrade::resume_at_step(node, resumed, since));
+            let step_index = self.partly_upgraded.iter().find(|(other, _)| *other == node).map_or(0, |(_, at)| *at);
+            self.running.push(NodeUpgrade::resume_at_step(node, step_index, since));
             self.start_time.get_or_insert(turn.now());
         }
-        (self.running.len() > under_way).then_some(GroupState::Rolling)
+        (self.running.len() > running_count).then_some(GroupState::Rolling)
     }
 
     /// Removes finished node upgrades from `running` and handles their failures. Returns the next state if a failure
     /// ends the group's upgrade.
     fn collect_finished_node_upgrades(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> Option<GroupState> {
         let mut failed: Vec<(NodeId, NodeUpgradeFailure)> = Vec::new();
-        for unit in &self.running {
-            if let Some(Err(failure)) = unit.result() {
-                failed.push((unit.original_node(), failure.clone()));
+        for upgrade in &self.running {
+            if let Some(Err(failure)) = upgrade.result() {
+                failed.push((upgrade.original_node(), failure.clone()));
             }
         }
-        self.running.retain(|unit| unit.result().is_none());
+        self.running.retain(|upgrade| upgrade.result().is_none());
         for (node, failure) in failed {
             match stage.on_error.of(failure.error_class) {
                 ErrorAction::Quarantine(most) if self.quarantined_nodes < most.of(self.initial_size).max(1) => {
                     self.quarantined_nodes += 1;
-                    turn.remark(format!(
-                        "skipping (quarantining) the failed node and continuing the upgrade: {}",
-                        failure.message
-                    ));
+                    let why = failure.message;
+                    turn.remark(format!("skipping (quarantining) the failed node and continuing the upgrade: {why}"));
                 }
                 ErrorAction::PutBack => {
                     turn.remark(format!("uncordoning the node to retry it later: {}", failure.message));
@@ -457,8 +452,8 @@ impl GroupUpgrade {
             Some(FinalStep::RemoveExtras(_)) => {
                 let nodes = self.surge_nodes.iter().filter_map(|machine| machine.node(turn.seen)).collect_vec();
                 // Keep one surge node for each node that was skipped (quarantined) after its upgrade failed.
-                let stay = self.quarantined_nodes.min(nodes.len());
-                self.pending = nodes[..nodes.len() - stay].iter().copied().collect();
+                let kept_count = self.quarantined_nodes.min(nodes.len());
+                self.pending = nodes[..nodes.len() - kept_count].iter().copied().collect();
                 GroupState::RemovingSurgeNodes(step_index)
             }
             Some(FinalStep::ShrinkGroup(_)) => {
@@ -485,8 +480,8 @@ impl GroupUpgrade {
         stage: &Stage,
         turn: &mut ActorTurn<'_, '_>,
     ) -> Option<GroupState> {
-        if let Some(left) = self.collect_finished_node_upgrades(stage, turn) {
-            return Some(left);
+        if let Some(next_state) = self.collect_finished_node_upgrades(stage, turn) {
+            return Some(next_state);
         }
         if !self.running.is_empty() {
             return None;
@@ -527,49 +522,25 @@ impl GroupUpgrade {
         if let Some(at) = self.operator_cancel_time(stage) {
             turn.until(at);
         }
-        let back = if let GroupState::RollbackRemoveNewNodes = self.state {
-            rollback_steps::new_node_removal_steps(self.group, stage)
-        } else {
-            Vec::new()
-        };
-        let steps = node_steps_for_state(&self.state, stage, &back);
-        let (group, extras, size, on_error) =
-            (self.group, self.surge_nodes.as_slice(), self.initial_size, &stage.on_error);
-        let (claimed, left_over) = (&mut self.claimed_slots, &mut self.leftover_surge_nodes);
-        let (surging, taken, held_at) = (0, false, None);
-        let context = GroupUpgradeContext {
-            group,
-            stage,
-            honored_annotations: self.drain_options.honored_annotations,
-            shared_timeout_since: self.start_time.filter(|_| self.drain_options.has_group_wide_timeout),
-            on_error,
-            claimed_slots: claimed,
-            surge_nodes: extras,
-            surge_replacement_count: surging,
-            group_size: size,
-            is_quorum_guard_held: taken,
-            leftover_surge_nodes: left_over,
-            lockstep_step_index: held_at,
-        };
-        for unit in &self.running {
-            unit.register_wakeups(steps, &context, turn);
+        let steps = self.current_node_steps(stage);
+        let (running, context) = self.node_upgrades_and_context(stage, &stage.on_error);
+        for upgrade in running {
+            upgrade.register_wakeups(&steps, &context, turn);
         }
         match &self.state {
-            GroupState::PreUpgradeCheck(run) => {
-                stage.before.iter().for_each(|gate| run.register_wakeups(gate, self.health_check_scope(), turn))
+            GroupState::PreUpgradeCheck(check) => {
+                stage.before.iter().for_each(|gate| check.register_wakeups(gate, self.health_check_scope(), turn))
             }
-            GroupState::AwaitingSurgeNodes(run) => {
-                stage.surge.iter().for_each(|surge| run.register_wakeups(&surge.until, self.health_check_scope(), turn))
-            }
-            GroupState::MarkingOldNodes(sweep) | GroupState::RollbackUncordon(sweep) => sweep.register_wakeups(turn),
+            GroupState::AwaitingSurgeNodes(check) => stage
+                .surge
+                .iter()
+                .for_each(|surge| check.register_wakeups(&surge.until, self.health_check_scope(), turn)),
+            GroupState::MarkingOldNodes(batch) | GroupState::RollbackUncordon(batch) => batch.register_wakeups(turn),
             GroupState::Rolling if window_open => self.register_pending_node_wakeups(stage, turn),
-            GroupState::BatchSoak(until) | GroupState::FinishSoak { until, .. } => {
-                turn.until(*until);
-                turn.blocked(WaitReason::Pause);
-            }
-            GroupState::PostUpgradeCheck(at, run) => {
+            GroupState::BatchSoak(until) | GroupState::FinishSoak { until, .. } => turn.pause_until(*until),
+            GroupState::PostUpgradeCheck(at, check) => {
                 if let Some(FinalStep::Gate(gate)) = stage.finish.get(*at) {
-                    run.register_wakeups(gate, self.health_check_scope(), turn);
+                    check.register_wakeups(gate, self.health_check_scope(), turn);
                 }
             }
             GroupState::Rolling
@@ -580,28 +551,5 @@ impl GroupUpgrade {
             | GroupState::RollbackRemoveNewNodes
             | GroupState::Finished(_) => {}
         }
-    }
-}
-
-/// Returns the per-node steps that apply in `state`: upgrade, surge node removal or rollback (`rollback_steps`).
-fn node_steps_for_state<'s>(state: &GroupState, stage: &'s Stage, rollback_steps: &'s [Step]) -> &'s [Step] {
-    match state {
-        GroupState::RemovingSurgeNodes(at) => match stage.finish.get(*at) {
-            Some(FinalStep::RemoveExtras(steps) | FinalStep::ShrinkGroup(steps)) => steps,
-            Some(FinalStep::Soak { .. } | FinalStep::Gate(_) | FinalStep::RetireOld) | None => &[],
-        },
-        GroupState::RollbackRemoveNewNodes => rollback_steps,
-        GroupState::Begin
-        | GroupState::PreUpgradeCheck(_)
-        | GroupState::AwaitingSurgeNodes(_)
-        | GroupState::MarkingOldNodes(_)
-        | GroupState::Rolling
-        | GroupState::BatchSoak(_)
-        | GroupState::StartFinishStep(_)
-        | GroupState::FinishSoak { .. }
-        | GroupState::PostUpgradeCheck(..)
-        | GroupState::Abort(_)
-        | GroupState::RollbackUncordon(_)
-        | GroupState::Finished(_) => &stage.steps,
     }
 }

@@ -17,7 +17,7 @@ pub(super) struct RunningHealthCheck {
 #[derive(Clone, Copy, Debug)]
 enum NextHealthPoll {
     At(Time),
-    /// A check failed at this time; retries follow at multiples of the polling interval from then.
+    /// The health check has been failing since this time, and is retried at multiples of its interval from then.
     RetryAfterFailureAt(Time),
 }
 
@@ -51,11 +51,9 @@ impl RunningHealthCheck {
             return (self.consecutive_successes >= check.times).then_some(Ok(()));
         };
         self.consecutive_successes = 0;
-        self.next_poll = match self.next_poll {
-            // Keep the health check's retries at multiples of the polling interval from its first failure.
-            NextHealthPoll::RetryAfterFailureAt(since) => NextHealthPoll::RetryAfterFailureAt(since),
-            NextHealthPoll::At(_) => NextHealthPoll::RetryAfterFailureAt(now),
-        };
+        if let NextHealthPoll::At(_) = self.next_poll {
+            self.next_poll = NextHealthPoll::RetryAfterFailureAt(now);
+        }
         (now >= self.deadline).then_some(Err(why))
     }
 
@@ -63,10 +61,7 @@ impl RunningHealthCheck {
     pub(super) fn register_wakeups(&self, check: &Gate, scope: HealthCheckScope<'_>, turn: &mut ActorTurn<'_, '_>) {
         let now = turn.now();
         match self.next_poll {
-            NextHealthPoll::At(at) => {
-                turn.until(at);
-                turn.blocked(WaitReason::Pause);
-            }
+            NextHealthPoll::At(at) => turn.pause_until(at),
             NextHealthPoll::RetryAfterFailureAt(since) => {
                 let tick = health_poll_schedule(check, since);
                 for condition in &check.conditions {

@@ -26,6 +26,14 @@ use crate::world::store::ApiError;
 pub(super) struct NodeUpgradeFailure {
     pub(super) error_class: ErrorClass,
     pub(super) message: String,
+    /// Whether retrying the failed step is pointless until the cluster changes.
+    retry_is_futile: bool,
+}
+
+impl NodeUpgradeFailure {
+    fn new(error_class: ErrorClass, message: String) -> NodeUpgradeFailure {
+        NodeUpgradeFailure { error_class, message, retry_is_futile: false }
+    }
 }
 
 /// State shared by the concurrent node upgrades of one group.
@@ -97,19 +105,17 @@ impl NodeUpgrade {
     }
     /// Starts a node's upgrade at step `step_index`, to resume an interrupted run.
     pub(super) fn resume_at_step(node: NodeId, step_index: usize, started_at: Time) -> NodeUpgrade {
-        let machine = InstanceRef::Here(node);
-        let (successor, alone, gone, doing, phase, result) = (None, false, false, NodeStepState::Begin, None, None);
         NodeUpgrade {
             node,
-            instance: machine,
-            replacement: successor,
-            holds_quorum_guard: alone,
-            is_instance_deleted: gone,
+            instance: InstanceRef::Here(node),
+            replacement: None,
+            holds_quorum_guard: false,
+            is_instance_deleted: false,
             start_time: started_at,
             current_step: step_index,
-            step_state: doing,
-            phase,
-            result,
+            step_state: NodeStepState::Begin,
+            phase: None,
+            result: None,
         }
     }
     pub(super) fn started_at(&self) -> Time {
@@ -148,10 +154,7 @@ impl NodeUpgrade {
             if ctx.lockstep_step_index.is_some_and(|at| self.current_step > at) {
                 return;
             }
-            let Some(step) = steps.get(self.current_step) else {
-                self.finish(Ok(()), turn);
-                return;
-            };
+            let Some(step) = steps.get(self.current_step) else { return self.finish(Ok(()), turn) };
             if self.is_instance_lost(turn) {
                 self.on_instance_lost(ctx, turn);
                 continue;
@@ -159,30 +162,27 @@ impl NodeUpgrade {
             match self.advance_current_step(step, ctx, turn) {
                 None => return,
                 Some(Ok(())) => (self.current_step, self.step_state) = (self.current_step + 1, NodeStepState::Begin),
-                Some(Err((failure, settled))) => self.handle_step_failure(failure, settled, ctx, turn),
+                Some(Err(failure)) => self.handle_step_failure(failure, ctx, turn),
             }
         }
     }
 
-    /// Advances one step and returns its result once it has finished. An error's flag is true if a retry is pointless
-    /// until the cluster changes.
+    /// Advances one step and returns its result once it has finished.
     fn advance_current_step(
         &mut self,
         step: &Step,
         ctx: &mut GroupUpgradeContext<'_>,
         turn: &mut ActorTurn<'_, '_>,
-    ) -> Option<Result<(), (NodeUpgradeFailure, bool)>> {
+    ) -> Option<Result<(), NodeUpgradeFailure>> {
         let now = turn.now();
         if let NodeStepState::Begin = self.step_state {
             if self.current_step == 0 && self.remaining_node_upgrade_time(ctx, now) == Some(Span::ZERO) {
                 let text =
                     format!("node {} timed out waiting for its upgrade to start", turn.seen.instance(self.node).label);
-                return Some(Err((NodeUpgradeFailure { error_class: ErrorClass::Gate, message: text }, false)));
+                return Some(Err(NodeUpgradeFailure::new(ErrorClass::Gate, text)));
             }
-            self.step_state = match self.begin_step(step, ctx, turn) {
-                Some(doing) => doing,
-                None => return Some(Ok(())),
-            };
+            let Some(started) = self.begin_step(step, ctx, turn) else { return Some(Ok(())) };
+            self.step_state = started;
         }
         let node = self.node;
         match &mut self.step_state {
@@ -193,22 +193,22 @@ impl NodeUpgrade {
                 Err(error) => {
                     let text = format!("request for node {} failed: {}", turn.seen.instance(node).label, error.name());
                     let class = if let Step::RemoveMember = step { ErrorClass::Quorum } else { ErrorClass::Api };
-                    Some(Err((NodeUpgradeFailure { error_class: class, message: text }, false)))
+                    Some(Err(NodeUpgradeFailure::new(class, text)))
                 }
             },
             NodeStepState::Drain(run) => {
-                let Step::Drain(plan) = step else { return Some(Ok(())) };
-                let result = run.advance_to_result(node, *plan, turn)?;
-                Some(result.map_err(|why| {
-                    (NodeUpgradeFailure { error_class: ErrorClass::Drain, message: why.message }, why.retry_is_futile)
+                let Step::Drain(config) = step else { return Some(Ok(())) };
+                let result = run.advance_to_result(node, *config, turn)?;
+                Some(result.map_err(|why| NodeUpgradeFailure {
+                    error_class: ErrorClass::Drain,
+                    message: why.message,
+                    retry_is_futile: why.retry_is_futile,
                 }))
             }
             NodeStepState::UpgradingStaticPods(run) => {
-                let Step::Swap(plan) = step else { return Some(Ok(())) };
-                let result = run.advance_to_result(plan, turn)?;
-                Some(
-                    result.map_err(|text| (NodeUpgradeFailure { error_class: ErrorClass::Swap, message: text }, false)),
-                )
+                let Step::Swap(config) = step else { return Some(Ok(())) };
+                let result = run.advance_to_result(config, turn)?;
+                Some(result.map_err(|text| NodeUpgradeFailure::new(ErrorClass::Swap, text)))
             }
             NodeStepState::HealthCheck(run) => {
                 let mut run = *run;
@@ -216,9 +216,7 @@ impl NodeUpgrade {
                 let result = run.evaluate_if_due(gate, self.health_check_scope(step, ctx), turn);
                 self.step_state = NodeStepState::HealthCheck(run);
                 self.report_health_check_phase(step, gate, turn);
-                result.map(|result| {
-                    result.map_err(|text| (NodeUpgradeFailure { error_class: gate.class, message: text }, false))
-                })
+                Some(result?.map_err(|text| NodeUpgradeFailure::new(gate.class, text)))
             }
             NodeStepState::WaitingUntil(until) => (now >= *until).then_some(Ok(())),
             NodeStepState::WaitingAtQuorumGuard => {
@@ -226,14 +224,13 @@ impl NodeUpgrade {
                 self.holds_quorum_guard.then_some(Ok(()))
             }
             NodeStepState::HeldAfterFailure(_) => None,
-            NodeStepState::Retrying { failed_at: since, interval: every, .. } => {
-                // Do not retry while the API server is unreachable.
-                let due = now > *since && Poll { phase: *since, period: *every }.ticks_at(now) && turn.seen.api.is_ok();
-                if due {
-                    self.step_state = NodeStepState::Begin;
-                    return self.advance_current_step(step, ctx, turn);
+            &mut NodeStepState::Retrying { failed_at, interval, .. } => {
+                let is_retry_due = now > failed_at && Poll { phase: failed_at, period: interval }.ticks_at(now);
+                if !is_retry_due || turn.seen.api.is_err() {
+                    return None;
                 }
-                None
+                self.step_state = NodeStepState::Begin;
+                self.advance_current_step(step, ctx, turn)
             }
         }
     }
@@ -278,11 +275,11 @@ impl NodeUpgrade {
             Step::RemoveMember => self.remove_etcd_member(current, turn),
             Step::Snapshot => Some(self.send_in_phase(StepPhase::Premarked, Command::Snapshot, turn)),
             Step::Restore => Some(self.send_in_phase(StepPhase::Transition, Command::Restore, turn)),
-            Step::Drain(plan) => {
+            Step::Drain(config) => {
                 turn.seen.node(current)?;
                 self.enter_phase(Some(StepPhase::Draining), turn);
-                let plan = self.cap_drain_timeout(*plan, ctx, now);
-                Some(NodeStepState::Drain(DrainInProgress::begin(current, plan, ctx.honored_annotations)))
+                let config = self.cap_drain_timeout(*config, ctx, now);
+                Some(NodeStepState::Drain(DrainInProgress::begin(current, config, ctx.honored_annotations)))
             }
             Step::Wait(phase, span) => {
                 self.enter_phase(Some(*phase), turn);
@@ -292,10 +289,10 @@ impl NodeUpgrade {
                 self.enter_phase(Some(*phase), turn);
                 Some(NodeStepState::WaitingUntil(now + self.sample_step_delay(*least, *most, turn)))
             }
-            Step::Swap(plan) => {
+            Step::Swap(config) => {
                 let master = turn.seen.instance(current).master?;
                 self.enter_phase(Some(StepPhase::Transition), turn);
-                Some(NodeStepState::UpgradingStaticPods(StaticPodUpgrade::begin(plan, master, turn)))
+                Some(NodeStepState::UpgradingStaticPods(StaticPodUpgrade::begin(config, master, turn)))
             }
             Step::Transition(how) => {
                 self.begin_node_replace_or_restart(*how, current, ctx, turn);
@@ -316,10 +313,9 @@ impl NodeUpgrade {
         self.enter_phase(Some(StepPhase::Detaching), turn);
         if turn.seen.members.leader == Some(master) {
             turn.give(Command::MoveLeader { from: master, to: pick_next_etcd_leader(master, turn) });
-            let (since, every) = (turn.now(), ETCD_LEADER_TRANSFER_POLL_INTERVAL);
             return Some(NodeStepState::Retrying {
-                failed_at: since,
-                interval: every,
+                failed_at: turn.now(),
+                interval: ETCD_LEADER_TRANSFER_POLL_INTERVAL,
                 awaits_cluster_change: false,
                 reason: String::new(),
             });
@@ -330,13 +326,8 @@ impl NodeUpgrade {
     /// Caps the drain's timeout at the time left in the time limit of the node's whole upgrade.
     fn cap_drain_timeout(&self, drain_config: Drain, ctx: &GroupUpgradeContext<'_>, now: Time) -> Drain {
         let used = ctx.shared_timeout_since.map_or(Span::ZERO, |since| now.since(since));
-        let timeout = drain_config
-            .how
-            .timeout
-            .map(|timeout| timeout.saturating_sub(used))
-            .into_iter()
-            .chain(self.remaining_node_upgrade_time(ctx, now))
-            .min();
+        let drain_time_left = drain_config.how.timeout.map(|timeout| timeout.saturating_sub(used));
+        let timeout = drain_time_left.into_iter().chain(self.remaining_node_upgrade_time(ctx, now)).min();
         Drain { how: DrainSettings { timeout, ..drain_config.how }, ..drain_config }
     }
 
@@ -361,12 +352,8 @@ impl NodeUpgrade {
         if self.replacement.is_some() {
             return;
         }
-        let slot = free_slot_in_same_zone(
-            ctx.group,
-            turn.seen.node_group_position_in_zone_of(self.node),
-            ctx.claimed_slots,
-            turn.seen,
-        );
+        let slot_in_zone = turn.seen.node_group_position_in_zone_of(self.node);
+        let slot = free_slot_in_same_zone(ctx.group, slot_in_zone, ctx.claimed_slots, turn.seen);
         let (place, order) = match ctx.group {
             UpgradeGroup::Workers(pool) => {
                 ctx.claimed_slots.push(slot);
@@ -408,44 +395,38 @@ impl NodeUpgrade {
         let version = seen.target(machine.pool);
         let coming = InstanceRef::Coming(NodeSlot::of(machine), launched_instance_count(seen));
         self.enter_phase(Some(StepPhase::Transition), turn);
-        match transition {
-            Transition::Terminate => {
+        match (transition, self.replacement) {
+            (Transition::Terminate, _) | (Transition::Replace, None) => {
                 turn.give(Command::Terminate(node));
                 self.instance = coming;
             }
-            Transition::Replace => match self.replacement {
-                Some(successor) => {
-                    turn.give(Command::Retire(node));
-                    self.instance = successor;
-                }
-                None => {
-                    turn.give(Command::Terminate(node));
-                    self.instance = coming;
-                }
-            },
-            Transition::Retire => {
+            (Transition::Replace, Some(replacement)) => {
+                turn.give(Command::Retire(node));
+                self.instance = replacement;
+            }
+            (Transition::Retire, _) => {
                 turn.give(Command::Retire(node));
                 self.is_instance_deleted = true;
             }
-            Transition::Reimage => {
+            (Transition::Reimage, _) => {
                 turn.give(Command::Reimage(node));
                 self.instance = InstanceRef::Restarted(node, now);
             }
-            Transition::Upgrade => {
+            (Transition::Upgrade, _) => {
                 turn.give(Command::Install { node, version });
                 turn.give(Command::Reboot(node));
                 self.instance = InstanceRef::Restarted(node, now);
             }
-            Transition::Reboot => {
+            (Transition::Reboot, _) => {
                 turn.give(Command::Reboot(node));
                 self.instance = InstanceRef::Restarted(node, now);
             }
-            Transition::Kubelet if machine.version != version => {
+            (Transition::Kubelet, _) if machine.version != version => {
                 turn.give(Command::Install { node, version });
                 restart_node_processes(node, &[NodeProcess::Kubelet, NodeProcess::Proxy], turn);
                 self.instance = InstanceRef::Restarted(node, now);
             }
-            Transition::Kubelet => {}
+            (Transition::Kubelet, _) => {}
         }
     }
 
@@ -468,28 +449,24 @@ impl NodeUpgrade {
     fn handle_step_failure(
         &mut self,
         failure: NodeUpgradeFailure,
-        retry_is_futile: bool,
         ctx: &GroupUpgradeContext<'_>,
         turn: &mut ActorTurn<'_, '_>,
     ) {
         match ctx.on_error.of(failure.error_class) {
-            ErrorAction::Retry(every) => {
+            ErrorAction::Retry(interval) => {
                 if failure.error_class != ErrorClass::Api {
                     // The retry restarts the time limit of the node's upgrade.
-                    self.start_time = turn.now() + every;
+                    self.start_time = turn.now() + interval;
                 }
-                let late = self.replacement.filter(|_| failure.error_class == ErrorClass::Provision);
-                if let Some(successor) = late {
-                    self.replacement = None;
-                    successor.node(turn.seen).into_iter().for_each(|node| {
-                        turn.give(Command::Retire(node));
-                    });
+                let failed_replacement = self.replacement.take_if(|_| failure.error_class == ErrorClass::Provision);
+                if let Some(node) = failed_replacement.and_then(|replacement| replacement.node(turn.seen)) {
+                    turn.give(Command::Retire(node));
                 }
                 turn.remark(format!("will retry: {}", failure.message));
                 self.step_state = NodeStepState::Retrying {
                     failed_at: turn.now(),
-                    interval: every,
-                    awaits_cluster_change: retry_is_futile,
+                    interval,
+                    awaits_cluster_change: failure.retry_is_futile,
                     reason: failure.message,
                 };
             }
@@ -521,9 +498,9 @@ impl NodeUpgrade {
     /// launch is canceled.
     pub(super) fn abandon_upgrade(&mut self, group: UpgradeGroup, turn: &mut ActorTurn<'_, '_>) {
         self.enter_phase(None, turn);
-        let Some(successor) = self.replacement.filter(|_| group == UpgradeGroup::Masters) else { return };
-        let Some(node) = successor.node(turn.seen) else {
-            if let Some(place) = successor.place() {
+        let Some(replacement) = self.replacement.filter(|_| group == UpgradeGroup::Masters) else { return };
+        let Some(node) = replacement.node(turn.seen) else {
+            if let Some(place) = replacement.place() {
                 turn.give(Command::ForgoMaster { slot: place.slot() });
             }
             return;
@@ -551,16 +528,14 @@ impl NodeUpgrade {
 
     fn on_instance_lost(&mut self, ctx: &GroupUpgradeContext<'_>, turn: &mut ActorTurn<'_, '_>) {
         self.is_instance_deleted = true;
-        let text = format!(
-            "instance {} was deleted by something other than the upgrade tool",
-            turn.seen.instance(self.node).label
-        );
+        let label = &turn.seen.instance(self.node).label;
+        let message = format!("instance {label} was deleted by something other than the upgrade tool");
         if ctx.stage.skips_gone {
-            turn.remark(text);
+            turn.remark(message);
             self.finish(Ok(()), turn);
         } else {
-            let failure = NodeUpgradeFailure { error_class: ErrorClass::Provision, message: text };
-            self.handle_step_failure(failure, true, ctx, turn);
+            let failure = NodeUpgradeFailure { error_class: ErrorClass::Provision, message, retry_is_futile: true };
+            self.handle_step_failure(failure, ctx, turn);
         }
     }
 
@@ -584,9 +559,9 @@ fn pick_next_etcd_leader(current_leader: MasterId, turn: &ActorTurn<'_, '_>) -> 
         *master != current_leader && votes && seen.static_pod(*master, ControlPlaneProcess::Etcd).ready
     };
     let masters = || UpgradeGroup::Masters.machines(seen).map(|(_, machine)| machine);
-    let goes_back =
+    let is_rollback =
         masters().any(|machine| machine.master == Some(current_leader) && machine.version == seen.goal.plane);
-    let version = if goes_back { seen.goal.before } else { seen.goal.plane };
+    let version = if is_rollback { seen.goal.before } else { seen.goal.plane };
     masters().filter(|machine| machine.version == version).filter_map(|machine| machine.master).filter(fit).last()
 }
 

@@ -2,6 +2,7 @@
 
 use super::condition::Condition;
 use super::plan::*;
+use super::settings::unless_zero;
 use crate::base::{IntOrPercent, Span};
 use crate::config::SettingValues;
 use crate::strategy::drain::{DrainAttempts, DrainSettings};
@@ -96,7 +97,7 @@ pub fn drain_within(timeout: Span) -> Step {
 
 /// Returns a `kubectl drain` step that uses the `drain_timeout` setting and the flags configured in `values`.
 pub(in crate::strategy) fn kubectl_drain_step(values: &SettingValues) -> Step {
-    let timeout = Some(values.span("drain_timeout")).filter(|timeout| !timeout.is_zero());
+    let timeout = unless_zero(values, "drain_timeout");
     let how = DrainSettings { timeout, ..kubectl_drain_settings(values).unwrap_or_default() };
     Step::Drain(Drain { how, on_deadline: OnDeadline::Fail })
 }

@@ -110,18 +110,19 @@ pub(in crate::strategy) enum RolloutWait {
 impl RolloutWait {
     pub(in crate::strategy) fn describe(self, name: &str) -> String {
         match self {
-            RolloutWait::Updating { updated, desired: wanted } => {
-                format!("rollout of {name}: {updated} of {wanted} pods are updated")
+            RolloutWait::Updating { updated, desired } => {
+                format!("rollout of {name}: {updated} of {desired} pods are updated")
             }
             RolloutWait::OldPods(old) => format!("rollout of {name}: {old} old pod(s) still running"),
-            RolloutWait::Starting { available, desired: wanted } => {
-                format!("rollout of {name}: {available} of {wanted} updated pods are available")
+            RolloutWait::Starting { available, desired } => {
+                format!("rollout of {name}: {available} of {desired} updated pods are available")
             }
         }
     }
 }
 
 /// Counts of a workload's non-terminating pods, as in the status of its Deployment, StatefulSet or DaemonSet.
+#[derive(Default)]
 pub(in crate::strategy) struct RolloutCounts {
     /// Number of pods created from the workload's newest pod template.
     pub(in crate::strategy) updated: u32,
@@ -136,15 +137,8 @@ pub(in crate::strategy) struct RolloutCounts {
 
 impl RolloutCounts {
     pub(in crate::strategy) fn count_pods_of(app: AppId, cluster_view: &ReportedState<'_>) -> RolloutCounts {
-        let (store, next_available) = (cluster_view.store(), Time::NEVER);
-        let mut counts = RolloutCounts {
-            updated: 0,
-            old: 0,
-            ready: 0,
-            available: 0,
-            updated_available: 0,
-            next_available_at: next_available,
-        };
+        let store = cluster_view.store();
+        let mut counts = RolloutCounts { next_available_at: Time::NEVER, ..RolloutCounts::default() };
         for pod in store.pods_of(app).iter().map(|pod| store.pods().now(*pod)).filter(|pod| pod.is_live()) {
             let is_newest = store.sets().now(pod.set).template == store.deployments().now(app).template;
             let since = pod.ready_since + cluster_view.spec.apps[app].rollout.min_ready;
@@ -172,13 +166,13 @@ pub(in crate::strategy) fn rollout_status(app: AppId, cluster_view: &ReportedSta
     let RolloutCounts { updated, old, updated_available: available, .. } =
         RolloutCounts::count_pods_of(app, cluster_view);
     // The pods below a StatefulSet's partition keep the old template.
-    let held = if workload.is_stateful() { workload.rollout.partition.min(object.replicas) } else { 0 };
-    let wanted = cluster_view.pods_wanted(app) - held;
+    let below_partition = if workload.is_stateful() { workload.rollout.partition.min(object.replicas) } else { 0 };
+    let desired = cluster_view.pods_wanted(app) - below_partition;
     Some(match () {
         () if object.stalls => RolloutStatus::ProgressDeadlineExceeded,
-        () if updated < wanted => RolloutStatus::InProgress(RolloutWait::Updating { updated, desired: wanted }),
-        () if old > held => RolloutStatus::InProgress(RolloutWait::OldPods(old)),
-        () if available < wanted => RolloutStatus::InProgress(RolloutWait::Starting { available, desired: wanted }),
+        () if updated < desired => RolloutStatus::InProgress(RolloutWait::Updating { updated, desired }),
+        () if old > below_partition => RolloutStatus::InProgress(RolloutWait::OldPods(old)),
+        () if available < desired => RolloutStatus::InProgress(RolloutWait::Starting { available, desired }),
         () => RolloutStatus::Complete,
     })
 }

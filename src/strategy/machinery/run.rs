@@ -65,7 +65,7 @@ impl PlanRunConfig {
         self.pool_overrides
             .get(&pool)
             .filter(|_| is_last)
-            .map_or((stage, self.drain_options), |(own, rules)| (own, *rules))
+            .map_or((stage, self.drain_options), |(group_stage, drain_options)| (group_stage, *drain_options))
     }
 }
 
@@ -78,12 +78,10 @@ enum PlanState {
 
 impl Actor for PlanExecutor {
     fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
-        let mut numbers = self.command_ids;
-        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
+        let mut command_ids = self.command_ids;
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut command_ids);
         self.advance_plan(&mut turn);
-        let wait = turn.wait;
-        self.command_ids = numbers;
-        wait
+        turn.finish(&mut self.command_ids)
     }
 
     fn api_rate(&self) -> (u32, u32) {
@@ -102,12 +100,9 @@ impl Actor for PlanExecutor {
 impl PlanExecutor {
     /// Creates a run of `plan` that has not started yet.
     pub fn new(plan: Plan) -> PlanExecutor {
+        let config = PlanRunConfig { plan, drain_options: ExtraDrainOptions::DEFAULT, pool_overrides: BTreeMap::new() };
         PlanExecutor {
-            config: Arc::new(PlanRunConfig {
-                plan,
-                drain_options: ExtraDrainOptions::DEFAULT,
-                pool_overrides: BTreeMap::new(),
-            }),
+            config: Arc::new(config),
             command_ids: CommandIds::default(),
             stage: 0,
             first_group_start_at: Time::ZERO,
@@ -136,9 +131,9 @@ impl PlanExecutor {
 
     /// Overrides how `pool` is upgraded: it uses the last upgrade stage and the drain options of `pool_run`'s plan.
     pub(in crate::strategy) fn with_pool_override(mut self, pool: PoolId, pool_run: &PlanExecutor) -> PlanExecutor {
-        let own =
+        let group_stage =
             pool_run.config.plan.stages.last().map(|stage| (pool, (stage.clone(), pool_run.config.drain_options)));
-        Arc::make_mut(&mut self.config).pool_overrides.extend(own);
+        Arc::make_mut(&mut self.config).pool_overrides.extend(group_stage);
         self
     }
 
@@ -164,15 +159,14 @@ impl PlanExecutor {
             && let Some(stage) = plan.stages.get(self.stage)
         {
             if turn.now() < self.first_group_start_at {
-                turn.until(self.first_group_start_at);
-                turn.blocked(WaitReason::Pause);
+                turn.pause_until(self.first_group_start_at);
             }
             if let Some(rollout) = &self.rollout {
                 rollout.register_wakeups(turn);
             }
             for group in &mut self.running_groups {
-                let (own, _) = config.stage_and_drain_rules_for(stage, group.group());
-                group.register_wakeups(own, finishes || stage.any_time || closed_until.is_none(), turn);
+                let (group_stage, _) = config.stage_and_drain_rules_for(stage, group.group());
+                group.register_wakeups(group_stage, finishes || stage.any_time || closed_until.is_none(), turn);
             }
             if let Some(opens) = closed_until.filter(|_| !stage.any_time) {
                 turn.until(opens);
@@ -198,15 +192,15 @@ impl PlanExecutor {
         let finishes = plan.window.is_some_and(|window| window.finishes);
         let window_open = window_open || stage.any_time;
         for group in &mut self.running_groups {
-            let (own, _) = config.stage_and_drain_rules_for(stage, group.group());
-            group.advance_upgrade(own, window_open || finishes, turn);
+            let (group_stage, _) = config.stage_and_drain_rules_for(stage, group.group());
+            group.advance_upgrade(group_stage, window_open || finishes, turn);
         }
         let (mut stops, mut rolled_back) = (false, false);
         self.running_groups.retain(|group| {
             let Some(result) = group.result() else { return true };
-            if let Err(left) = result {
-                self.errors.push(left.message.clone());
-                stops |= left.stops_plan;
+            if let Err(reason) = result {
+                self.errors.push(reason.message.clone());
+                stops |= reason.stops_plan;
                 rolled_back |= group.has_rolled_back();
             }
             false
@@ -231,10 +225,10 @@ impl PlanExecutor {
         while window_open && let Some(next) = self.next_startable_group_index(config, stage) {
             let (group, start) = (self.pending_groups.remove(next), Time::ZERO + plan.start);
             let since = *self.started_at.get_or_insert(turn.now());
-            let (own, rules) = config.stage_and_drain_rules_for(stage, group);
-            let group = GroupUpgrade::new(group, own, start, &mut self.leftover_surge_nodes, turn);
+            let (group_stage, drain_options) = config.stage_and_drain_rules_for(stage, group);
+            let group = GroupUpgrade::new(group, group_stage, start, &mut self.leftover_surge_nodes, turn);
             self.running_groups
-                .extend(group.map(|group| group.with_upgrade_wait_start_time(since).with_drain_options(rules)));
+                .extend(group.map(|group| group.with_upgrade_wait_start_time(since).with_drain_options(drain_options)));
             began = true;
         }
         if self.running_groups.is_empty() && self.pending_groups.is_empty() {
@@ -271,15 +265,10 @@ impl PlanExecutor {
     }
 
     fn begin_stage(&mut self, plan: &Plan, turn: &ActorTurn<'_, '_>) -> Result<(), String> {
-        self.pending_groups = match plan.stages.get(self.stage) {
-            Some(stage) => {
-                self.first_group_start_at = turn.now() + stage.delay;
-                self.rollout =
-                    stage.rollout.as_ref().map(|asked| RolloutInProgress::new(asked, turn.seen)).transpose()?;
-                groups_of_stage(stage, turn.seen)?
-            }
-            None => Vec::new(),
-        };
+        let Some(stage) = plan.stages.get(self.stage) else { return Ok(()) };
+        self.first_group_start_at = turn.now() + stage.delay;
+        self.rollout = stage.rollout.as_ref().map(|rollout| RolloutInProgress::new(rollout, turn.seen)).transpose()?;
+        self.pending_groups = groups_of_stage(stage, turn.seen)?;
         Ok(())
     }
 

@@ -26,9 +26,9 @@ pub(super) fn select_nodes_to_upgrade(
     plan_start: Time,
     turn: &ActorTurn<'_, '_>,
 ) -> NodesToUpgrade {
-    let (seen, leaving) = (turn.seen, just_terminated_instances(turn));
-    let machines = group.machines(seen).filter(|(node, _)| leaving.binary_search(node).is_err()).collect_vec();
-    let done = |node: NodeId, machine: &Instance| match stage.select {
+    let (seen, terminated) = (turn.seen, just_terminated_instances(turn));
+    let machines = group.machines(seen).filter(|(node, _)| terminated.binary_search(node).is_err()).collect_vec();
+    let is_upgraded = |node: NodeId, machine: &Instance| match stage.select {
         // When all nodes are selected, a node counts as done if its Node object was registered after the plan started.
         NodeSelection::All => seen.node(node).is_some_and(|object| object.registered > plan_start),
         NodeSelection::Outdated | NodeSelection::First(_) => machine.version == seen.target(machine.pool),
@@ -38,25 +38,23 @@ pub(super) fn select_nodes_to_upgrade(
         }
     };
     let cordoned = |node: NodeId| seen.node(node).is_some_and(|object| object.unschedulable);
-    let (finished, mut nodes): (Vec<NodeId>, Vec<NodeId>) = {
-        let (done, left): (Vec<_>, Vec<_>) = machines.iter().partition(|(node, machine)| done(*node, machine));
-        (done.into_iter().map(|(node, _)| node).collect_vec(), left.into_iter().map(|(node, _)| node).collect_vec())
-    };
+    let ids = machines.iter().map(|(node, _)| *node);
+    let (finished, mut nodes): (Vec<_>, Vec<_>) = ids.partition(|node| is_upgraded(*node, seen.instance(*node)));
     sort_for_upgrade(&mut nodes, stage.order, seen);
     if let NodeSelection::First(amount) = stage.select {
         nodes.truncate(amount.of(machines.len()).max(1));
     }
     let next = post_install_step_index(&stage.steps);
-    let mut half_way: Vec<(NodeId, usize)> = next.map_or_else(Vec::new, |next| {
+    let mut partly_upgraded: Vec<(NodeId, usize)> = next.map_or_else(Vec::new, |next| {
         finished.into_iter().filter(|node| cordoned(*node)).map(|node| (node, next)).collect_vec()
     });
     // Resume a control-plane node that has left etcd at the step after `RemoveMember`. It never becomes healthy again,
     // so an earlier health check step would wait forever.
     if let Some(removal) = stage.steps.iter().position(|step| *step == Step::RemoveMember) {
-        half_way.extend(nodes.extract_if(.., |node| has_left_etcd(*node, seen)).map(|node| (node, removal + 1)));
+        partly_upgraded.extend(nodes.extract_if(.., |node| has_left_etcd(*node, seen)).map(|node| (node, removal + 1)));
     }
-    nodes.splice(0..0, half_way.iter().map(|(node, _)| *node));
-    NodesToUpgrade { nodes, partly_upgraded: half_way, group_size: machines.len() }
+    nodes.splice(0..0, partly_upgraded.iter().map(|(node, _)| *node));
+    NodesToUpgrade { nodes, partly_upgraded, group_size: machines.len() }
 }
 
 /// Returns the instances that the tool has just terminated but that are still reported as running, sorted by ID.

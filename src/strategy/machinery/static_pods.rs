@@ -42,18 +42,15 @@ pub(super) struct StaticPodUpgrade {
 
 impl StaticPodUpgrade {
     /// Starts upgrading the components that are not at the target version.
-    pub(super) fn begin(
-        upgrade_config: &StaticPodSwap,
-        master: MasterId,
-        turn: &ActorTurn<'_, '_>,
-    ) -> StaticPodUpgrade {
-        let any = upgrade_config.one_process
-            && upgrade_config.processes.iter().any(|process| needs_static_pod_update(master, *process, turn));
-        let old = |process: &ControlPlaneProcess| any || needs_static_pod_update(master, *process, turn);
-        let ahead = upgrade_config.processes.iter().rev().copied().filter(old).collect_vec();
+    pub(super) fn begin(config: &StaticPodSwap, master: MasterId, turn: &ActorTurn<'_, '_>) -> StaticPodUpgrade {
+        let restarts_all = config.one_process
+            && config.processes.iter().any(|process| needs_static_pod_update(master, *process, turn));
+        let needs_upgrade =
+            |process: &ControlPlaneProcess| restarts_all || needs_static_pod_update(master, *process, turn);
+        let pending_components = config.processes.iter().rev().copied().filter(needs_upgrade).collect_vec();
         StaticPodUpgrade {
             control_plane_id: master,
-            pending_components: ahead,
+            pending_components,
             replaced_components: Vec::new(),
             manifest_written_at: turn.now(),
         }
@@ -62,10 +59,10 @@ impl StaticPodUpgrade {
     /// Advances the static pod upgrade as far as possible. Returns the result once it has finished.
     pub(super) fn advance_to_result(
         &mut self,
-        upgrade_config: &StaticPodSwap,
+        config: &StaticPodSwap,
         turn: &mut ActorTurn<'_, '_>,
     ) -> Option<Result<(), String>> {
-        if *upgrade_config == StaticPodSwap::api_server_restart() {
+        if *config == StaticPodSwap::api_server_restart() {
             let (master, process) = (self.control_plane_id, ControlPlaneProcess::ApiServer);
             let version = turn.seen.static_pod(master, process).version;
             turn.give(Command::SwapStaticPod { master, process, version });
@@ -74,12 +71,12 @@ impl StaticPodUpgrade {
         let now = turn.now();
         loop {
             let waits = !self.replaced_components.is_empty();
-            if waits && !(now > self.manifest_written_at && self.poll_schedule(upgrade_config).ticks_at(now)) {
+            if waits && !(now > self.manifest_written_at && self.poll_schedule(config).ticks_at(now)) {
                 return None;
             }
             if waits && let Some(process) = self.first_unready_static_pod(turn) {
-                let late = upgrade_config.deadline.is_some_and(|deadline| now >= self.manifest_written_at + deadline);
-                return late.then(|| Err(self.handle_readiness_timeout(process, upgrade_config, turn)));
+                let late = config.deadline.is_some_and(|deadline| now >= self.manifest_written_at + deadline);
+                return late.then(|| Err(self.handle_readiness_timeout(process, config, turn)));
             }
             if self.pending_components.is_empty() {
                 return Some(Ok(()));
@@ -89,23 +86,22 @@ impl StaticPodUpgrade {
                 self.replaced_components.push((process, turn.seen.static_pod(self.control_plane_id, process).version));
                 let version = turn.seen.goal.plane;
                 turn.give(Command::SwapStaticPod { master: self.control_plane_id, process, version });
-                if !upgrade_config.together {
+                if !config.together {
                     break;
                 }
             }
         }
     }
 
-    fn poll_schedule(&self, upgrade_config: &StaticPodSwap) -> Poll {
-        Poll { phase: self.manifest_written_at, period: upgrade_config.every }
+    fn poll_schedule(&self, config: &StaticPodSwap) -> Poll {
+        Poll { phase: self.manifest_written_at, period: config.every }
     }
 
     /// Returns the first replaced static pod that the API server does not report as Ready at the new version.
     fn first_unready_static_pod(&self, turn: &ActorTurn<'_, '_>) -> Option<ControlPlaneProcess> {
         let mut swapped = self.replaced_components.iter().map(|(process, _)| *process);
-        let first = self.replaced_components.first().map(|(process, _)| *process);
         if turn.seen.api.is_err() {
-            return first;
+            return swapped.next();
         }
         swapped.find(|process| {
             let pod = turn.seen.static_pod(self.control_plane_id, *process);
@@ -116,36 +112,30 @@ impl StaticPodUpgrade {
     fn handle_readiness_timeout(
         &mut self,
         process: ControlPlaneProcess,
-        upgrade_config: &StaticPodSwap,
+        config: &StaticPodSwap,
         turn: &mut ActorTurn<'_, '_>,
     ) -> String {
-        if upgrade_config.rollback {
+        if config.rollback {
             for (swapped, version) in std::mem::take(&mut self.replaced_components) {
                 if swapped != ControlPlaneProcess::Etcd || process == ControlPlaneProcess::Etcd {
                     turn.give(Command::SwapStaticPod { master: self.control_plane_id, process: swapped, version });
                 }
             }
         }
-        format!(
-            "timed out waiting for {} on control-plane node {} to become ready at the new version",
-            process.name(),
-            self.control_plane_id.0 + 1
-        )
+        let (name, number) = (process.name(), self.control_plane_id.0 + 1);
+        format!("timed out waiting for {name} on control-plane node {number} to become ready at the new version")
     }
 
-    pub(super) fn register_wakeups(&self, upgrade_config: &StaticPodSwap, turn: &mut ActorTurn<'_, '_>) {
-        let (now, tick) = (turn.now(), self.poll_schedule(upgrade_config));
+    pub(super) fn register_wakeups(&self, config: &StaticPodSwap, turn: &mut ActorTurn<'_, '_>) {
+        let (now, tick) = (turn.now(), self.poll_schedule(config));
         turn.poll(tick, WatchedState::ControlPlane);
-        if let Some(deadline) = upgrade_config.deadline {
+        if let Some(deadline) = config.deadline {
             turn.until(tick.from(self.manifest_written_at + deadline).max(tick.after(now)));
         }
         match self.first_unready_static_pod(turn) {
             Some(process) => {
-                let name = process.name();
-                turn.blocked(WaitReason::Gate(format!(
-                    "{name} on control-plane node {} is not ready",
-                    self.control_plane_id.0 + 1
-                )));
+                let (name, number) = (process.name(), self.control_plane_id.0 + 1);
+                turn.blocked(WaitReason::Gate(format!("{name} on control-plane node {number} is not ready")));
             }
             None => turn.until(tick.after(now)),
         }

@@ -7,11 +7,11 @@ use crate::base::{Collect, Span};
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::engine::Dist;
 use crate::strategy::actor::{Actor, Orders, WaitReason, Wakeups};
-use crate::strategy::drain::{DELETION_POLL, Drain, DrainResult, DrainSettings};
+use crate::strategy::drain::{Drain, DrainResult, DrainSettings};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::shell::{
     COMMAND_STARTUP_TIME_SETTING, CommandStartupDelay, DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING,
-    DRAIN_METHOD_SETTING, EVICTION_RETRY_OVERHEAD_SETTING, delay_if_drain_is_scripted, kubectl_drain_settings,
+    DRAIN_METHOD_SETTING, EVICTION_RETRY_OVERHEAD_SETTING, operator_drain_settings,
 };
 use crate::strategy::start::{START, waits_for_start};
 use crate::strategy::turn::{ActorTurn, CommandIds};
@@ -19,7 +19,6 @@ use crate::world::ids::NodeId;
 use crate::world::messages::command::{Command, CommandResponse};
 use crate::world::messages::fact::{StepPhase, UpgradeUnit};
 use crate::world::messages::reported::ReportedState;
-use crate::world::store::ApiError;
 
 /// The `kubectl-drain` strategy.
 pub static KUBECTL_DRAIN: StrategyEntry = StrategyEntry {
@@ -108,19 +107,17 @@ enum DrainCommandState {
 
 impl Actor for KubectlDrainActor {
     fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
-        let mut numbers = self.command_ids;
-        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
-        if let DrainCommandState::Starting(launch) = &mut self.state
+        let mut command_ids = self.command_ids;
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut command_ids);
+        if let DrainCommandState::Starting(startup) = &mut self.state
             && !waits_for_start(self.start_delay, &mut turn)
-            && launch.has_elapsed(self.command_startup_delay, &mut turn)
+            && startup.has_elapsed(self.command_startup_delay, &mut turn)
         {
             self.resolve_nodes_and_start(&mut turn);
         }
         while self.advance_one_step(&mut turn) {}
         self.register_wakeups(&mut turn);
-        let wait = turn.wait;
-        self.command_ids = numbers;
-        wait
+        turn.finish(&mut self.command_ids)
     }
 
     fn boxed_clone(&self) -> Box<dyn Actor> {
@@ -131,23 +128,12 @@ impl Actor for KubectlDrainActor {
 impl KubectlDrainActor {
     fn from_settings(values: &SettingValues) -> KubectlDrainActor {
         let labels = values.text("nodes").split(',').map(str::trim).filter(|label| !label.is_empty());
-        let timeout = Some(values.span("drain_timeout")).filter(|timeout| !timeout.is_zero());
         let ignore_daemonsets = values.flag("ignore_daemonsets");
-        let command_time = values.dist("command_time");
-        let each = delay_if_drain_is_scripted(values.choice("drain_by"), command_time);
-        let retry_time = delay_if_drain_is_scripted(values.choice("drain_by"), values.dist("retry_time"));
         KubectlDrainActor {
             start_delay: values.span("start"),
-            command_startup_delay: command_time,
+            command_startup_delay: values.dist("command_time"),
             nodes: labels.map(str::to_owned).collect_vec(),
-            drain_settings: DrainSettings {
-                timeout,
-                ignore_daemonsets,
-                command_time: each,
-                retry_time,
-                look: DELETION_POLL + each.median(),
-                ..kubectl_drain_settings(values).unwrap_or_default()
-            },
+            drain_settings: DrainSettings { ignore_daemonsets, ..operator_drain_settings(values) },
             command_ids: CommandIds::default(),
             state: DrainCommandState::Starting(CommandStartupDelay::default()),
         }
@@ -172,8 +158,8 @@ impl KubectlDrainActor {
         match remaining.first() {
             Some(node) => {
                 turn.begin(UpgradeUnit::Node(*node), StepPhase::Cordoned);
-                let order = turn.give(Command::Cordon(*node));
-                self.state = DrainCommandState::Cordoning { command_id: order, cordoned, remaining };
+                let command_id = turn.give(Command::Cordon(*node));
+                self.state = DrainCommandState::Cordoning { command_id, cordoned, remaining };
             }
             None => {
                 cordoned.reverse();
@@ -199,14 +185,17 @@ impl KubectlDrainActor {
     fn advance_one_step(&mut self, turn: &mut ActorTurn<'_, '_>) -> bool {
         match &mut self.state {
             DrainCommandState::Starting(_) | DrainCommandState::Finished => false,
-            DrainCommandState::Cordoning { command_id: order, cordoned, remaining: left } => {
-                let Some(result) = turn.answer(*order) else { return false };
-                let (mut cordoned, mut left) = (std::mem::take(cordoned), std::mem::take(left));
-                let node = left.remove(0);
+            DrainCommandState::Cordoning { command_id, cordoned, remaining } => {
+                let Some(result) = turn.answer(*command_id) else { return false };
+                let (mut cordoned, mut remaining) = (std::mem::take(cordoned), std::mem::take(remaining));
+                let node = remaining.remove(0);
                 cordoned.push(node);
                 match result {
-                    Ok(()) => self.cordon_next_node(cordoned, left, turn),
-                    Err(error) => self.on_cordon_failed(node, error, turn),
+                    Ok(()) => self.cordon_next_node(cordoned, remaining, turn),
+                    Err(error) => {
+                        let label = &turn.seen.instance(node).label;
+                        self.finish(Err(format!("unable to cordon node \"{label}\": {error:?}")), turn);
+                    }
                 }
                 true
             }
@@ -219,11 +208,6 @@ impl KubectlDrainActor {
                 true
             }
         }
-    }
-
-    fn on_cordon_failed(&mut self, node: NodeId, error: ApiError, turn: &mut ActorTurn<'_, '_>) {
-        let label = &turn.seen.instance(node).label;
-        self.finish(Err(format!("unable to cordon node \"{label}\": {error:?}")), turn);
     }
 
     fn on_drained(
@@ -251,8 +235,8 @@ impl KubectlDrainActor {
         match &self.state {
             DrainCommandState::Draining { drain, .. } => drain.arm(turn),
             DrainCommandState::Cordoning { .. } if turn.seen.api.is_err() => turn.blocked(WaitReason::ApiSilent),
-            DrainCommandState::Starting(launch) => {
-                launch.register_wakeup(turn);
+            DrainCommandState::Starting(startup) => {
+                startup.register_wakeup(turn);
             }
             DrainCommandState::Cordoning { .. } | DrainCommandState::Finished => {}
         }
@@ -261,12 +245,12 @@ impl KubectlDrainActor {
 
 /// Resolves a node name, or `busiest`, to a running, registered node.
 fn resolve_node_name(label: &str, cluster_view: &ReportedState<'_>) -> Option<NodeId> {
-    let mut here =
+    let mut nodes =
         cluster_view.instances().filter(|(node, machine)| machine.running && cluster_view.node(*node).is_some());
     if label != BUSIEST_NODE_KEYWORD {
-        return here.find(|(_, machine)| machine.label == label).map(|(node, _)| node);
+        return nodes.find(|(_, machine)| machine.label == label).map(|(node, _)| node);
     }
-    let workers = here.filter(|(_, machine)| machine.pool.is_some());
+    let workers = nodes.filter(|(_, machine)| machine.pool.is_some());
     workers
         .min_by_key(|(node, machine)| (usize::MAX - cluster_view.pods_to_move(*node), &machine.label))
         .map(|(node, _)| node)

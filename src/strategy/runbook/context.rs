@@ -129,7 +129,7 @@ pub(super) fn continue_command(task: impl RunningCommand + 'static) -> CommandSt
 
 /// The inputs and outputs of one call to a running runbook command.
 pub(super) struct CommandContext<'c, 'a, 'r> {
-    pub(super) actor_context: &'c mut ActorTurn<'a, 'r>,
+    pub(super) turn: &'c mut ActorTurn<'a, 'r>,
     pub(super) config: &'c RunbookConfig,
     pub(super) state: &'c mut CommandSideEffects,
     /// The command's index in the runbook's log.
@@ -157,7 +157,7 @@ impl CommandContext<'_, '_, '_> {
 
     /// Fails as kubectl does if the API server does not respond.
     pub(super) fn require_api_available(&self) -> CommandExitResult {
-        self.actor_context.seen.api.map_err(CommandError::from_api_error)
+        self.turn.seen.api.map_err(CommandError::from_api_error)
     }
 
     /// Reports the upgrade phase that the command is in, until it ends or reports another.
@@ -165,34 +165,33 @@ impl CommandContext<'_, '_, '_> {
         if self.state.phase != Some((unit, phase)) {
             self.leave_phase();
             self.state.phase = Some((unit, phase));
-            self.actor_context.begin(unit, phase);
+            self.turn.begin(unit, phase);
         }
     }
 
     pub(super) fn leave_phase(&mut self) {
         if let Some((unit, phase)) = self.state.phase.take() {
-            self.actor_context.end(unit, phase);
+            self.turn.end(unit, phase);
         }
     }
 
     /// Returns whether time `at` has been reached. If not, schedules a wake-up of the command for that time.
     pub(super) fn sleep_until(&mut self, at: Time) -> bool {
-        let has_reached = self.actor_context.now() >= at;
+        let has_reached = self.turn.now() >= at;
         if !has_reached {
-            self.actor_context.until(at);
-            self.actor_context.blocked(WaitReason::Pause);
+            self.turn.pause_until(at);
         }
         has_reached
     }
 
     /// Keeps a runbook command waiting for a cluster change and reports `reason`. Returns false after the timeout.
     pub(super) fn keep_waiting(&mut self, poll_schedule: PollSchedule, reason: WaitReason) -> bool {
-        let waits = self.actor_context.now() < poll_schedule.deadline;
+        let waits = self.turn.now() < poll_schedule.deadline;
         if waits {
             self.enter_phase(UpgradeUnit::Cluster, StepPhase::Gate);
-            self.actor_context.poll(poll_schedule.poll, WatchedState::Anything);
-            self.actor_context.until(poll_schedule.deadline);
-            self.actor_context.blocked(reason);
+            self.turn.poll(poll_schedule.poll, WatchedState::Anything);
+            self.turn.until(poll_schedule.deadline);
+            self.turn.blocked(reason);
         }
         waits
     }
@@ -200,7 +199,7 @@ impl CommandContext<'_, '_, '_> {
 
 impl<'c, 'a, 'r> CommandContext<'c, 'a, 'r> {
     pub(super) fn node_name(&self, node: NodeId) -> &'r str {
-        node_name(node, self.actor_context.seen)
+        node_name(node, self.turn.seen)
     }
 
     pub(super) fn namespace_of(&self, app: AppId) -> &'c str {
@@ -210,16 +209,16 @@ impl<'c, 'a, 'r> CommandContext<'c, 'a, 'r> {
 
     pub(super) fn workload_name(&self, app: AppId) -> String {
         let named = self.config.workloads.get(app.index()).map(|workload| &workload.name);
-        named.unwrap_or(&self.actor_context.seen.spec.apps[app].name).clone()
+        named.unwrap_or(&self.turn.seen.spec.apps[app].name).clone()
     }
 
     pub(super) fn workload_of(&self, pod: PodId) -> AppId {
-        self.actor_context.seen.store().pods().app(pod)
+        self.turn.seen.store().pods().app(pod)
     }
 
     /// Returns a pod's name: its workload's name plus a number. A single pod without a controller has no number.
     pub(super) fn pod_name(&self, pod: PodId) -> String {
-        let (seen, app) = (self.actor_context.seen, self.workload_of(pod));
+        let (seen, app) = (self.turn.seen, self.workload_of(pod));
         let workload = &seen.spec.apps[app];
         let label = seen.store().pod_label(pod, seen.spec);
         let is_single = workload.keeper == PodController::Nobody && workload.replicas == 1;

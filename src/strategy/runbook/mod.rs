@@ -37,11 +37,8 @@ pub(crate) const KOPS_SPEC_SETTING_KEYS: [&str; 2] = ["kops_max_surge", "kops_ma
 pub(crate) static RUNBOOK_STRATEGY: StrategyEntry = StrategyEntry {
     entry: &RUNBOOK_CATALOG_ENTRY,
     build: |values| {
-        Box::new(RunbookRun::new(
-            values,
-            Arc::new(Runbook::parse(values.text(RUNBOOK_COMMANDS_SETTING_KEY))),
-            Vec::new(),
-        ))
+        let runbook = Runbook::parse(values.text(RUNBOOK_COMMANDS_SETTING_KEY));
+        Box::new(RunbookRun::new(values, Arc::new(runbook), Vec::new()))
     },
     target: TargetVersionUse::Welcome,
     hides_etcd: false,

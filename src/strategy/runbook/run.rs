@@ -62,14 +62,12 @@ pub(crate) struct RunbookFailure {
 
 impl Actor for RunbookRun {
     fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
-        let mut numbers = self.command_ids;
-        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
+        let mut command_ids = self.command_ids;
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut command_ids);
         if !waits_for_start(self.config.start_delay, &mut turn) {
             turn.orders.ended = self.advance(&mut turn);
         }
-        let wait = turn.wait;
-        self.command_ids = numbers;
-        wait
+        turn.finish(&mut self.command_ids)
     }
 
     fn api_rate(&self) -> (u32, u32) {
@@ -160,14 +158,10 @@ impl RunbookRun {
                 (Ok(()), _) => self.step += 1,
                 (Err(failure), Some(next)) if !failure.is_unsimulated => self.step = next,
                 (Err(failure), _) => {
-                    let what = format!(
-                        "exited {}: {}",
-                        failure.exit_code,
-                        failure.summary.as_ref().unwrap_or(&failure.message)
-                    );
-                    return Some(Err(
-                        self.record_failure(RunbookFailure { command_index: self.log.len() - 1, failure }, &what)
-                    ));
+                    let summary = failure.summary.as_ref().unwrap_or(&failure.message);
+                    let what = format!("exited {}: {summary}", failure.exit_code);
+                    let failure = RunbookFailure { command_index: self.log.len() - 1, failure };
+                    return Some(Err(self.record_failure(failure, &what)));
                 }
             }
         }
@@ -197,15 +191,10 @@ impl RunbookRun {
         if self.state.nodes.is_stale(turn.seen) {
             Arc::make_mut(&mut self.state.nodes).update(turn.seen);
         }
-        let command = self.log.len() - 1;
-        let entry = &mut self.log[command];
-        let mut context = CommandContext {
-            actor_context: turn,
-            config: &self.config,
-            state: &mut self.state,
-            log_index: command,
-            output: &mut entry.output,
-        };
+        let log_index = self.log.len() - 1;
+        let entry = &mut self.log[log_index];
+        let mut context =
+            CommandContext { turn, config: &self.config, state: &mut self.state, log_index, output: &mut entry.output };
         let exit = self.step_progress.advance(step, &mut context)?;
         context.leave_phase();
         if let Err(failure) = &exit {
@@ -263,8 +252,8 @@ impl StepProgress {
             let started = match self {
                 StepProgress::NotStarted => return None,
                 StepProgress::Starting(startup) => {
-                    if !startup.has_elapsed(context.config.command_startup_delay, context.actor_context) {
-                        startup.register_wakeup(context.actor_context);
+                    if !startup.has_elapsed(context.config.command_startup_delay, context.turn) {
+                        startup.register_wakeup(context.turn);
                         return None;
                     }
                     match step.host.as_deref().map(|host| tools::ssh::start_ssh_connection(host, context)) {
@@ -276,7 +265,7 @@ impl StepProgress {
                         None => step.action.start(None, context),
                     }
                 }
-                StepProgress::Connecting(node, order) => match context.actor_context.answer(*order)? {
+                StepProgress::Connecting(node, order) => match context.turn.answer(*order)? {
                     Ok(()) => step.action.start(Some(*node), context),
                     Err(_) => Err(tools::ssh::no_route_to_host_error(context.node_name(*node))),
                 },

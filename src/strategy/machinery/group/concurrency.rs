@@ -139,8 +139,7 @@ impl GroupUpgrade {
                 }
                 let looks = self.pending.iter().filter_map(|node| reboot_lock_poll_schedule(*node, stage, turn));
                 if let Some(next) = looks.map(|poll| poll.after(now)).min() {
-                    turn.until(next);
-                    turn.blocked(WaitReason::Pause);
+                    turn.pause_until(next);
                 }
             }
             Concurrency::Window { brake: true, .. } if !self.pending.is_empty() => {

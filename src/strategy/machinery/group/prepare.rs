@@ -70,13 +70,8 @@ impl GroupUpgrade {
         let seen = turn.seen;
         let refused = |machine: &InstanceRef| machine.refused(seen).is_some();
         let decided = |machine: &InstanceRef| refused(machine) || machine.node(seen).is_some();
-        let why = self
-            .surge_nodes
-            .iter()
-            .copied()
-            .find(refused)
-            .and_then(|machine| instance_not_launched_reason(machine, seen))?;
-        let one = match stage.scarce {
+        let why = instance_not_launched_reason(self.surge_nodes.iter().copied().find(refused)?, seen)?;
+        let keeps_one = match stage.scarce {
             OnSurgeShortage::Waits => return None,
             OnSurgeShortage::Fails => false,
             OnSurgeShortage::OneFrom(version) => {
@@ -86,18 +81,18 @@ impl GroupUpgrade {
         if !self.surge_nodes.iter().all(decided) {
             return None;
         }
-        let mut there = self.surge_nodes.iter().filter_map(|machine| machine.node(seen)).collect_vec();
+        let mut launched = self.surge_nodes.iter().filter_map(|machine| machine.node(seen)).collect_vec();
         for launch in self.surge_nodes.iter().filter_map(|machine| machine.refused(seen)) {
             if let Some(pool) = launch.pool {
                 turn.give(Command::Forgo { pool, slot: launch.slot });
             }
         }
-        let stay = there.len().min(usize::from(one));
-        for node in there.split_off(stay) {
+        let kept_count = launched.len().min(usize::from(keeps_one));
+        for node in launched.split_off(kept_count) {
             turn.give(Command::Retire(node));
         }
         self.lacks_surge_capacity = true;
-        self.surge_nodes = there.into_iter().map(InstanceRef::Here).collect_vec();
+        self.surge_nodes = launched.into_iter().map(InstanceRef::Here).collect_vec();
         if self.surge_nodes.is_empty() {
             return Some(why);
         }
@@ -107,7 +102,7 @@ impl GroupUpgrade {
 
     fn taint_or_cordon_old_nodes(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> GroupState {
         let nodes = self.selected.as_slice();
-        let sweep = match stage.premark {
+        let batch = match stage.premark {
             Premark::None => return self.state_after_taint_or_cordon(stage, turn),
             Premark::SoftTaint => CommandBatch::for_nodes(nodes, Command::TaintForUpdate, turn),
             Premark::Cordon => CommandBatch::for_nodes(nodes, Command::Cordon, turn),
@@ -117,6 +112,6 @@ impl GroupUpgrade {
             }
         };
         turn.begin(self.group.unit(), StepPhase::Premarked);
-        GroupState::MarkingOldNodes(sweep)
+        GroupState::MarkingOldNodes(batch)
     }
 }

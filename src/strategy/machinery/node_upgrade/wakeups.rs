@@ -36,27 +36,18 @@ impl NodeUpgrade {
                     run.register_wakeups(gate, self.health_check_scope(step, ctx), turn);
                 }
             }
-            NodeStepState::WaitingUntil(until) => {
-                turn.until(*until);
-                turn.blocked(WaitReason::Pause);
-            }
+            NodeStepState::WaitingUntil(until) => turn.pause_until(*until),
             NodeStepState::HeldAfterFailure(why) => turn.blocked(WaitReason::Gate(why.clone())),
-            NodeStepState::Retrying {
-                failed_at: since,
-                interval: every,
-                awaits_cluster_change: settled,
-                reason: why,
-            } => {
-                let tick = Poll { phase: *since, period: *every };
+            NodeStepState::Retrying { failed_at, interval, awaits_cluster_change, reason } => {
+                let tick = Poll { phase: *failed_at, period: *interval };
                 turn.poll(tick, WatchedState::Anything);
                 if turn.seen.api.is_err() {
                     turn.blocked(WaitReason::ApiSilent);
-                } else if !settled {
-                    turn.until(tick.after(turn.now()));
-                    turn.blocked(WaitReason::Pause);
+                } else if !awaits_cluster_change {
+                    turn.pause_until(tick.after(turn.now()));
                 } else {
-                    // Only a cluster change ends this wait, so report the reason for use in stall diagnostics.
-                    turn.blocked(WaitReason::Gate(why.clone()));
+                    // A retry would fail again until the cluster changes, so set no timer and report the step's error.
+                    turn.blocked(WaitReason::Gate(reason.clone()));
                 }
             }
         }

@@ -4,7 +4,7 @@ use super::RestartScriptSettings;
 use crate::base::{Collect, Id, Span, Time};
 use crate::strategy::shell::CommandStartupDelay;
 use crate::strategy::turn::ActorTurn;
-use crate::strategy::wait::{Poll, WaitReason};
+use crate::strategy::wait::Poll;
 use crate::world::ids::{MasterId, NodeId};
 use crate::world::messages::command::{Command, NodeProcess};
 use crate::world::messages::disturbance::{ControlPlaneProcess, Signal};
@@ -68,8 +68,8 @@ impl ControlPlaneRestart {
 
     /// Advances the control-plane node's restart as far as possible. Returns whether it has finished.
     pub(super) fn advance_restart(&mut self, settings: &RestartScriptSettings, turn: &mut ActorTurn<'_, '_>) -> bool {
-        while let Some(stage) = self.next_state(settings, turn) {
-            self.state = stage;
+        while let Some(next) = self.next_state(settings, turn) {
+            self.state = next;
         }
         self.state == RestartState::Finished
     }
@@ -103,17 +103,14 @@ impl ControlPlaneRestart {
                 RestartState::AwaitingExit { stopped, since: now }
             }
             RestartState::AwaitingExit { stopped, since } => {
-                let rest = self.processes_still_running(stopped, turn).collect_vec();
-                if !rest.is_empty() && now < since + settings.control_plane_exit_timeout {
+                let still_running = self.processes_still_running(stopped, turn).collect_vec();
+                if !still_running.is_empty() && now < since + settings.control_plane_exit_timeout {
                     return None;
                 }
                 if settings.control_plane_exit_timeout > Span::ZERO {
-                    for process in rest {
-                        turn.give(Command::StopMasterProcess {
-                            master: self.control_plane_id,
-                            process,
-                            signal: Signal::Kill,
-                        });
+                    let master = self.control_plane_id;
+                    for process in still_running {
+                        turn.give(Command::StopMasterProcess { master, process, signal: Signal::Kill });
                     }
                 }
                 if stopped == PROCESSES_STOPPED_BEFORE_ETCD {
@@ -170,10 +167,8 @@ impl ControlPlaneRestart {
         if first && self.changes_version {
             turn.give(Command::Install { node, version: turn.seen.goal.plane });
         }
-        turn.give(Command::StartMasterProcess {
-            master,
-            process: PROCESS_STOP_ORDER[PROCESS_STOP_ORDER.len() - 1 - started_count],
-        });
+        let process = PROCESS_STOP_ORDER[PROCESS_STOP_ORDER.len() - 1 - started_count];
+        turn.give(Command::StartMasterProcess { master, process });
         if last && self.changes_version {
             turn.give(Command::StartNodeProcess { node, process: NodeProcess::Kubelet });
         }
@@ -195,7 +190,6 @@ impl ControlPlaneRestart {
             | RestartState::StartingProcesses(_)
             | RestartState::Finished => return,
         };
-        turn.until(until);
-        turn.blocked(WaitReason::Pause);
+        turn.pause_until(until);
     }
 }

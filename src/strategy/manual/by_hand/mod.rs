@@ -14,17 +14,17 @@ use crate::base::{Collect, DynSort, Span};
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::engine::Dist;
 use crate::strategy::actor::{Actor, Orders, Wakeups};
-use crate::strategy::drain::{DELETION_POLL, DrainSettings};
+use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::shell::{
     COMMAND_STARTUP_TIME_SETTING, DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING, DRAIN_METHOD_SETTING,
-    EVICTION_RETRY_OVERHEAD_SETTING, delay_if_drain_is_scripted, kubectl_drain_settings,
+    EVICTION_RETRY_OVERHEAD_SETTING, operator_drain_settings,
 };
 use crate::strategy::start::{START, waits_for_start};
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::messages::command::CommandResponse;
 use crate::world::messages::disturbance::Signal;
-use crate::world::messages::reported::ReportedState;
+use crate::world::messages::reported::{Instance, ReportedState};
 use control_plane::ControlPlaneRestart;
 use worker::WorkerRestart;
 
@@ -196,17 +196,15 @@ enum NodeRestart {
 
 impl Actor for RestartScript {
     fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
-        let mut numbers = self.command_ids;
-        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
+        let mut command_ids = self.command_ids;
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut command_ids);
         if matches!(self.state, RestartScriptState::NotStarted)
             && !waits_for_start(self.settings.start_delay, &mut turn)
         {
             self.state = RestartScriptState::RestartingNodes(self.plan_restarts(seen));
         }
         self.advance_restarts(&mut turn);
-        let wait = turn.wait;
-        self.command_ids = numbers;
-        wait
+        turn.finish(&mut self.command_ids)
     }
 
     fn boxed_clone(&self) -> Box<dyn Actor> {
@@ -216,35 +214,24 @@ impl Actor for RestartScript {
 
 impl RestartScript {
     fn from_settings(values: &SettingValues) -> RestartScript {
-        let timeout = Some(values.span("drain_timeout")).filter(|timeout| !timeout.is_zero());
         let half = values.choice("half");
-        let command_time = values.dist("command_time");
-        let each = delay_if_drain_is_scripted(values.choice("drain_by"), command_time);
-        let retry_time = delay_if_drain_is_scripted(values.choice("drain_by"), values.dist("retry_time"));
         let settings = RestartScriptSettings {
             start_delay: values.span("start"),
-            command_startup_delay: command_time,
+            command_startup_delay: values.dist("command_time"),
             signal: if values.choice("signal") == "kill" { Signal::Kill } else { Signal::Term },
             control_plane_downtime: values.span("master_down"),
             control_plane_exit_timeout: values.span("master_exit"),
             stops_etcd_last: values.flag("etcd_last"),
             control_plane_pause: values.span("master_pause"),
-            drain: values.flag("drain").then(|| DrainSettings {
-                timeout,
-                command_time: each,
-                retry_time,
-                look: DELETION_POLL + each.median(),
-                ..kubectl_drain_settings(values).unwrap_or_default()
-            }),
+            drain: values.flag("drain").then(|| operator_drain_settings(values)),
             worker_downtime: values.span("worker_down"),
             service_start_time: values.span("service_start"),
             worker_pause: values.span("worker_pause"),
         };
-        let (masters, workers) = (half != "workers", half != "masters");
         RestartScript {
             settings,
-            restarts_control_plane: masters,
-            restarts_workers: workers,
+            restarts_control_plane: half != "workers",
+            restarts_workers: half != "masters",
             command_ids: CommandIds::default(),
             state: RestartScriptState::NotStarted,
         }
@@ -255,31 +242,30 @@ impl RestartScript {
     fn plan_restarts(&self, cluster_view: &ReportedState<'_>) -> Vec<NodeRestart> {
         let mut machines = cluster_view.instances().filter(|(_, machine)| machine.running).collect_vec();
         machines.dyn_sort_by_key(|(node, machine)| (machine.pool, machine.slot, *node));
-        let turn =
-            |(node, machine): (_, &crate::world::messages::reported::Instance)| match (machine.master, machine.pool) {
-                (Some(master), _) => (self.restarts_control_plane && !cluster_view.workers_only)
-                    .then(|| NodeRestart::ControlPlane(ControlPlaneRestart::new(master, node))),
-                (None, Some(pool)) => (self.restarts_workers && cluster_view.spec.pools[pool].upgrade)
-                    .then(|| NodeRestart::Worker(WorkerRestart::new(node, machine.label.clone()))),
-                (None, None) => None,
-            };
-        machines.into_iter().rev().filter_map(turn).collect_vec()
+        let restart_of = |(node, machine): (_, &Instance)| match (machine.master, machine.pool) {
+            (Some(master), _) => (self.restarts_control_plane && !cluster_view.workers_only)
+                .then(|| NodeRestart::ControlPlane(ControlPlaneRestart::new(master, node))),
+            (None, Some(pool)) => (self.restarts_workers && cluster_view.spec.pools[pool].upgrade)
+                .then(|| NodeRestart::Worker(WorkerRestart::new(node, machine.label.clone()))),
+            (None, None) => None,
+        };
+        machines.into_iter().rev().filter_map(restart_of).collect_vec()
     }
 
     fn advance_restarts(&mut self, turn: &mut ActorTurn<'_, '_>) {
-        let RestartScriptState::RestartingNodes(turns) = &mut self.state else { return };
+        let RestartScriptState::RestartingNodes(restarts) = &mut self.state else { return };
         let mut result = None;
-        while let Some(machine) = turns.last_mut() {
+        while let Some(machine) = restarts.last_mut() {
             result = match machine {
                 NodeRestart::ControlPlane(master) => master.advance_restart(&self.settings, turn).then_some(Ok(())),
                 NodeRestart::Worker(worker) => worker.advance_restart(&self.settings, turn),
             };
             match &result {
-                Some(Ok(())) => turns.pop(),
+                Some(Ok(())) => restarts.pop(),
                 Some(Err(_)) | None => break,
             };
         }
-        let ended = match (turns.last(), result) {
+        let ended = match (restarts.last(), result) {
             (_, Some(Err(why))) => Err(why),
             (None, _) => Ok(()),
             (Some(NodeRestart::ControlPlane(master)), _) => return master.register_wakeups(&self.settings, turn),

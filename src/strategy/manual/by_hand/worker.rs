@@ -59,19 +59,6 @@ enum DelayedRestartAction {
     Finish,
 }
 
-impl DelayedRestartAction {
-    /// Whether the action runs a shell command and therefore has a startup delay.
-    fn runs_shell_command(self) -> bool {
-        match self {
-            DelayedRestartAction::StartRuntime
-            | DelayedRestartAction::StartKubelet
-            | DelayedRestartAction::StartKubeProxy
-            | DelayedRestartAction::PollForReady => true,
-            DelayedRestartAction::Finish => false,
-        }
-    }
-}
-
 impl WorkerRestart {
     pub(super) fn new(node: NodeId, label: String) -> WorkerRestart {
         WorkerRestart {
@@ -89,20 +76,15 @@ impl WorkerRestart {
         settings: &RestartScriptSettings,
         turn: &mut ActorTurn<'_, '_>,
     ) -> Option<Result<(), String>> {
-        loop {
-            match self.next_state(settings, turn) {
-                None => return None,
-                Some(Ok(RestartState::Finished)) => {
-                    self.enter_phase(None, turn);
-                    return Some(Ok(()));
-                }
-                Some(Ok(stage)) => self.state = stage,
-                Some(Err(why)) => {
-                    self.enter_phase(None, turn);
-                    return Some(Err(why));
-                }
+        let result = loop {
+            match self.next_state(settings, turn)? {
+                Ok(RestartState::Finished) => break Ok(()),
+                Ok(next) => self.state = next,
+                Err(why) => break Err(why),
             }
-        }
+        };
+        self.enter_phase(None, turn);
+        Some(result)
     }
 
     /// Returns the worker restart's next state or the restart script's error, or `None` if the script has to wait.
@@ -112,7 +94,7 @@ impl WorkerRestart {
         turn: &mut ActorTurn<'_, '_>,
     ) -> Option<Result<RestartState, String>> {
         let (now, ready) = (turn.now(), self.is_node_ready(turn));
-        let stage = match &mut self.state {
+        let next = match &mut self.state {
             RestartState::Begin => match settings.drain {
                 Some(how) => {
                     self.enter_phase(Some(StepPhase::Draining), turn);
@@ -131,21 +113,19 @@ impl WorkerRestart {
                     Some(why) => return Some(Err(why)),
                 }
             }
-            RestartState::StoppingProcesses(stopped) => {
-                let stopped = *stopped;
-                self.stop_next_process(stopped, settings, turn)?
-            }
+            &mut RestartState::StoppingProcesses(stopped) => self.stop_next_process(stopped, settings, turn)?,
             RestartState::WaitingUntil { at, then } if now >= *at => {
                 let then = *then;
                 if then == DelayedRestartAction::PollForReady {
                     self.enter_phase(Some(StepPhase::Joining), turn);
                 }
-                if then.runs_shell_command() && !self.startup_delay.has_elapsed(settings.command_startup_delay, turn) {
+                let runs_shell_command = then != DelayedRestartAction::Finish;
+                if runs_shell_command && !self.startup_delay.has_elapsed(settings.command_startup_delay, turn) {
                     return None;
                 }
                 self.perform_action(then, settings, turn)
             }
-            RestartState::AwaitingReady { poll: looks } if looks.ticks_at(now) && ready => match settings.drain {
+            RestartState::AwaitingReady { poll } if poll.ticks_at(now) && ready => match settings.drain {
                 Some(_) => {
                     self.enter_phase(None, turn);
                     RestartState::Uncordon
@@ -170,7 +150,7 @@ impl WorkerRestart {
                 return None;
             }
         };
-        Some(Ok(stage))
+        Some(Ok(next))
     }
 
     fn perform_action(
@@ -243,17 +223,14 @@ impl WorkerRestart {
         }
         match &self.state {
             RestartState::Drain(drain) => drain.arm(turn),
-            RestartState::WaitingUntil { at, .. } => {
-                turn.until(*at);
-                turn.blocked(WaitReason::Pause);
-            }
-            RestartState::AwaitingReady { poll: looks } => {
+            RestartState::WaitingUntil { at, .. } => turn.pause_until(*at),
+            RestartState::AwaitingReady { poll } => {
                 turn.blocked(WaitReason::Gate(format!("node {} is not Ready", self.label)));
-                turn.poll(*looks, WatchedState::Machines);
+                turn.poll(*poll, WatchedState::Machines);
                 // If the node became Ready between two polls, no further change wakes the script, so set a timer for
                 // the next poll.
                 if self.is_node_ready(turn) {
-                    turn.until(looks.after(turn.now()));
+                    turn.until(poll.after(turn.now()));
                 }
             }
             RestartState::Begin

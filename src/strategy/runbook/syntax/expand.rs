@@ -68,6 +68,17 @@ pub(super) fn expand_runbook(text: &str) -> Runbook {
 }
 
 impl RunbookExpander {
+    fn add_step(
+        &mut self,
+        at: CommandPosition,
+        name: String,
+        text: String,
+        host: Option<String>,
+        action: RunbookAction,
+    ) {
+        let CommandPosition { line, end_offset, .. } = at;
+        self.runbook.steps.push(RunbookStep { line, end_offset, name, text, host, action, next_step_on_failure: None });
+    }
     fn report_error(&mut self, line: usize, usage: UsageError) {
         self.runbook.errors.push(SyntaxError::new(line, usage.message, &usage.help));
     }
@@ -119,10 +130,8 @@ impl RunbookExpander {
     fn unroll_loop(&mut self, for_loop: &ForLoop, shell: &mut ShellState, may_fail: bool) {
         let mut items = for_loop.items.as_ref().and_then(|items| self.expand_words(items, shell));
         if items.take_if(|items| items.is_empty()).is_some() {
-            self.report_error(
-                for_loop.line,
-                UsageError::new("the loop's list is empty", "list at least one item after `in`"),
-            );
+            let error = UsageError::new("the loop's list is empty", "list at least one item after `in`");
+            self.report_error(for_loop.line, error);
         }
         // Expand the body of a `for` loop with an invalid item list once anyway, so that its errors are reported.
         let items: Vec<Option<String>> = items.map_or(vec![None], |items| items.into_iter().map(Some).collect_vec());
@@ -236,9 +245,8 @@ impl RunbookExpander {
                 return Ok(());
             }
             "fault" => {
-                self.runbook
-                    .faults
-                    .push(FaultCommand { line: at.line, key_values: parse_fault_arguments(&words[1..])? });
+                let key_values = parse_fault_arguments(&words[1..])?;
+                self.runbook.faults.push(FaultCommand { line: at.line, key_values });
                 (program.clone(), RunbookAction::Fault(FaultId::from_index(self.runbook.faults.len() - 1)))
             }
             _ => tools::parse_command(&words, shell.host.is_some())?,
@@ -248,16 +256,7 @@ impl RunbookExpander {
         let host = shell.host.clone().filter(|_| !matches!(action, RunbookAction::Fault(_)));
         let prefix = host.iter().flat_map(|host| ["ssh", host]);
         let text = prefix.chain(words.iter().map(String::as_str)).map(shell_quote).collect_vec();
-        let (line, end, text) = (at.line, at.end_offset, text.join(" "));
-        self.runbook.steps.push(RunbookStep {
-            line,
-            end_offset: end,
-            name,
-            text,
-            host,
-            action,
-            next_step_on_failure: None,
-        });
+        self.add_step(at, name, text.join(" "), host, action);
         if ends_session {
             (shell.host, shell.root_shells) = (None, 0);
         }
@@ -277,18 +276,9 @@ impl RunbookExpander {
             return Err(UsageError::new("an `ssh` session is already open", "close it with `exit` first"));
         }
         if command.is_empty() {
-            let (name, text) = ("ssh".to_owned(), format!("ssh {}", shell_quote(&host)));
+            let text = format!("ssh {}", shell_quote(&host));
             shell.host = Some(host);
-            let (host, action) = (shell.host.clone(), RunbookAction::Nothing);
-            self.runbook.steps.push(RunbookStep {
-                line: at.line,
-                end_offset: at.end_offset,
-                name,
-                text,
-                host,
-                action,
-                next_step_on_failure: None,
-            });
+            self.add_step(at, "ssh".to_owned(), text, shell.host.clone(), RunbookAction::Nothing);
             return Ok(());
         }
         // ssh joins its arguments, and the node's shell splits them again.
@@ -360,10 +350,8 @@ fn split_ssh_arguments(mut arguments: &[String]) -> Result<(&str, &[String]), Us
                 rest
             }
             command => {
-                return Ok((
-                    destination.ok_or_else(|| UsageError::new("`ssh` needs a node", SSH_USAGE_HELP))?,
-                    command,
-                ));
+                let node = destination.ok_or_else(|| UsageError::new("`ssh` needs a node", SSH_USAGE_HELP))?;
+                return Ok((node, command));
             }
         };
     }
@@ -380,10 +368,8 @@ fn parse_fault_arguments(arguments: &[String]) -> Result<Vec<(String, String)>, 
         let is_new = |key: &str| keys.iter().all(|(known, _)| known != key);
         match pair.filter(|(key, _)| is_new(key) && !["at", "offset", "every"].contains(key)) {
             Some(("target", "each")) | None => {
-                return Err(UsageError::new(
-                    format!("`fault` injects one fault at once, and does not take `{word}`"),
-                    FAULT_USAGE_HELP,
-                ));
+                let message = format!("`fault` injects one fault at once, and does not take `{word}`");
+                return Err(UsageError::new(message, FAULT_USAGE_HELP));
             }
             Some((key, value)) => keys.push((key.to_owned(), value.to_owned())),
         }

@@ -37,7 +37,7 @@ impl Package {
 impl NodePackages {
     /// Returns the package state of `node`. Initially, every package has the version of the node's kubelet.
     fn of_node_mut<'c>(node: NodeId, context: &'c mut CommandContext<'_, '_, '_>) -> &'c mut NodePackages {
-        let versions = [context.actor_context.seen.instance(node).version; 3];
+        let versions = [context.turn.seen.instance(node).version; 3];
         context.state.packages.entry(node).or_insert(NodePackages { versions, is_held: [false; 3] })
     }
 
@@ -139,7 +139,7 @@ impl AptCommand {
                 }
             }
             AptCommand::Madison(packages) => {
-                let plane = &context.actor_context.seen.spec.control_plane;
+                let plane = &context.turn.seen.spec.control_plane;
                 let mut versions = vec![plane.to];
                 versions.extend(plane.hops.iter().rev().map(|(version, _)| *version).chain([plane.from]));
                 versions.dedup();
@@ -155,8 +155,7 @@ impl AptCommand {
 
 impl AptInstallCommand {
     fn start(&self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
-        let (installed, target) =
-            (*NodePackages::of_node_mut(node, context), context.actor_context.seen.spec.control_plane.to);
+        let (installed, target) = (*NodePackages::of_node_mut(node, context), context.turn.seen.spec.control_plane.to);
         let refuse = |message: &str, fix: String| {
             Err(CommandError { exit_code: APT_ERROR_EXIT_CODE, ..CommandError::new(message).with_fix(fix) })
         };
@@ -183,7 +182,7 @@ impl AptInstallCommand {
         continue_command(RunningAptInstall {
             node,
             changes,
-            unpacked_at: context.actor_context.now() + context.config.package_install_time,
+            unpacked_at: context.turn.now() + context.config.package_install_time,
             request_id: None,
         })
     }
@@ -205,8 +204,8 @@ impl RunningCommand for RunningAptInstall {
         let node = self.node;
         let kubelet = self.changes.iter().rfind(|(package, _)| *package == Package::Kubelet);
         let command = kubelet.map_or(Command::Connect(node), |&(_, version)| Command::InstallKubelet { node, version });
-        let order = *self.request_id.get_or_insert_with(|| context.actor_context.give(command));
-        if context.actor_context.answer(order)?.is_err() {
+        let order = *self.request_id.get_or_insert_with(|| context.turn.give(command));
+        if context.turn.answer(order)?.is_err() {
             return Some(Err(ssh::no_route_to_host_error(context.node_name(node))));
         }
         for &(package, version) in &self.changes {

@@ -33,22 +33,16 @@ pub(crate) enum EtcdctlCommand {
 pub(super) fn parse_etcdctl(arguments: &mut CommandArguments) -> Result<EtcdctlCommand, UsageError> {
     arguments.skip_flags_with_values(&IGNORED_ETCDCTL_FLAGS)?;
     let is_offline = arguments.command_name == "etcdutl";
-    let command = match arguments.take_subcommand(if is_offline {
-        &["snapshot"]
-    } else {
-        &["snapshot", "member", "endpoint"]
-    })? {
+    let subjects: &[&str] = if is_offline { &["snapshot"] } else { &["snapshot", "member", "endpoint"] };
+    let command = match arguments.take_subcommand(subjects)? {
         "member" => arguments.take_subcommand(&["list"]).map(|_| EtcdctlCommand::MemberList)?,
         "endpoint" => {
             arguments.take_subcommand(&["health"])?;
             EtcdctlCommand::Health { of_cluster: arguments.take_bool_flag(&["--cluster"])? }
         }
         _ => {
-            let verb = arguments.take_subcommand(if is_offline {
-                &["restore", "status"]
-            } else {
-                &["save", "restore", "status"]
-            })?;
+            let verbs: &[&str] = if is_offline { &["restore", "status"] } else { &["save", "restore", "status"] };
+            let verb = arguments.take_subcommand(verbs)?;
             let path = arguments.take_operands(1..=1, "one file name")?.concat();
             match verb {
                 "save" => EtcdctlCommand::Save(path),
@@ -62,7 +56,7 @@ pub(super) fn parse_etcdctl(arguments: &mut CommandArguments) -> Result<EtcdctlC
 
 impl EtcdctlCommand {
     pub(super) fn start(&self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
-        let seen = context.actor_context.seen;
+        let seen = context.turn.seen;
         let Some(master) = seen.instance(node).master else {
             return Err(CommandError::new(ETCDCTL_TIMEOUT_MESSAGE)
                 .with_fix("run etcdctl on a control-plane node, where etcd runs"));
@@ -75,11 +69,9 @@ impl EtcdctlCommand {
             EtcdctlCommand::Save(path) => {
                 let revision = seen.store().revision().0;
                 context.state.snapshots.push(SavedEtcdSnapshot { node, path: path.clone(), revision });
-                let (order, on_success) =
-                    (context.actor_context.give(Command::Snapshot), format!("Snapshot saved at {path}"));
                 return continue_command(CommandAwaitingResponse {
-                    request_id: order,
-                    on_success,
+                    request_id: context.turn.give(Command::Snapshot),
+                    on_success: format!("Snapshot saved at {path}"),
                     on_error: |_| CommandError::new(ETCDCTL_TIMEOUT_MESSAGE),
                 });
             }
@@ -120,7 +112,7 @@ fn start_snapshot_restore(node: NodeId, path: &str, context: &mut CommandContext
     }
     context.enter_phase(UpgradeUnit::Masters, StepPhase::Transition);
     continue_command(CommandAwaitingResponse {
-        request_id: context.actor_context.give(Command::Restore),
+        request_id: context.turn.give(Command::Restore),
         on_success: format!(
             "restored snapshot {path}\n(rollproof: restored every member and restarted the API servers)"
         ),

@@ -41,28 +41,26 @@ pub(super) fn parse_kops(arguments: &mut CommandArguments) -> Result<KopsCommand
     let verb =
         arguments.take_subcommand(&["edit", "set", "upgrade", "update", "rolling-update", "reconcile", "validate"])?;
     arguments.take_subcommand(&["cluster"])?;
-    let applies = !matches!(verb, "edit" | "set" | "validate") && arguments.take_bool_flag(&["--yes", "-y"])?;
+    let has_yes_flag = !matches!(verb, "edit" | "set" | "validate") && arguments.take_bool_flag(&["--yes", "-y"])?;
     let command = match verb {
         "edit" => KopsCommand::SetVersion(parse_version_assignment(&arguments.take_flag_values(&["--set"])?)?),
         "set" => {
             let operands = arguments.take_operands(1..=2, "spec.kubernetesVersion=VERSION")?;
-            KopsCommand::SetVersion(parse_version_assignment(
-                &operands.into_iter().filter(|word| word.contains('=')).collect_vec(),
-            )?)
+            let assignments = operands.into_iter().filter(|word| word.contains('=')).collect_vec();
+            KopsCommand::SetVersion(parse_version_assignment(&assignments)?)
         }
         "upgrade" => KopsCommand::Upgrade {
             version: arguments.take_flag_value(&["--kubernetes-version"])?.as_deref().map(parse_version).transpose()?,
-            has_yes_flag: applies,
+            has_yes_flag,
         },
         "update" => KopsCommand::Update {
-            has_yes_flag: applies,
+            has_yes_flag,
             ignores_skew: arguments.take_bool_flag(&["--ignore-kubelet-version-skew"])?,
         },
-        "rolling-update" => KopsCommand::RollingUpdate {
-            options: Box::new(parse_rolling_update_flags(arguments)?),
-            has_yes_flag: applies,
-        },
-        "reconcile" => KopsCommand::Reconcile { has_yes_flag: applies },
+        "rolling-update" => {
+            KopsCommand::RollingUpdate { options: Box::new(parse_rolling_update_flags(arguments)?), has_yes_flag }
+        }
+        "reconcile" => KopsCommand::Reconcile { has_yes_flag },
         _ => KopsCommand::Validate {
             wait: arguments.take_duration_flag(&["--wait"])?.unwrap_or_default(),
             count: arguments.take_integer_flag("--count")?.map_or(1, |count| count.max(1).unsigned_abs()),
@@ -78,9 +76,8 @@ fn parse_version_assignment(assignments: &[String]) -> Result<Version, UsageErro
         _ => None,
     };
     let help = "write `kops edit cluster --set spec.kubernetesVersion=VERSION`; a runbook cannot open an editor";
-    parse_version(
-        text.ok_or_else(|| UsageError::new("only the Kubernetes version of a kOps cluster can be set", help))?,
-    )
+    let unsupported = || UsageError::new("only the Kubernetes version of a kOps cluster can be set", help);
+    parse_version(text.ok_or_else(unsupported)?)
 }
 
 fn parse_instance_group_roles(roles: &[String]) -> Result<InstanceGroupRoles, UsageError> {
@@ -130,7 +127,7 @@ impl KopsCommand {
     }
 
     pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
-        let seen = context.actor_context.seen;
+        let seen = context.turn.seen;
         let plane = &seen.spec.control_plane;
         if plane.managed {
             return Err(CommandError::new("Error: cluster not found: a provider manages this cluster, not kOps"));
@@ -145,50 +142,44 @@ impl KopsCommand {
         let state = context.state.kops.unwrap_or(initial);
         match self {
             KopsCommand::SetVersion(version) => set_cluster_spec_version(*version, state, context)?,
-            KopsCommand::Upgrade { version, has_yes_flag: applies } => {
+            KopsCommand::Upgrade { version, has_yes_flag } => {
                 let next = each_minor(state.cluster_spec_version.min(plane.to), plane.to).first().copied();
-                run_upgrade_cluster(version.or(next).unwrap_or(plane.to), *applies, state, context)?;
+                run_upgrade_cluster(version.or(next).unwrap_or(plane.to), *has_yes_flag, state, context)?;
             }
-            KopsCommand::Update { has_yes_flag: applies, ignores_skew } => {
+            KopsCommand::Update { has_yes_flag, ignores_skew } => {
                 // Since kOps 1.31, worker launch templates are not updated until the control plane runs the new minor
                 // version.
-                let holds_back = release.has_reconcile_command()
+                let keeps_worker_templates = release.has_reconcile_command()
                     && !ignores_skew
                     && oldest_api_server_version(seen).minor < state.cluster_spec_version.minor;
-                let worker_templates =
-                    if holds_back { state.worker_template_version } else { state.cluster_spec_version };
-                run_update_cluster(
-                    KopsState {
-                        control_plane_template_version: state.cluster_spec_version,
-                        worker_template_version: worker_templates,
-                        ..state
-                    },
-                    *applies,
-                    context,
-                );
+                let mut updated = KopsState { control_plane_template_version: state.cluster_spec_version, ..state };
+                if !keeps_worker_templates {
+                    updated.worker_template_version = state.cluster_spec_version;
+                }
+                run_update_cluster(updated, *has_yes_flag, context);
             }
-            KopsCommand::RollingUpdate { options, has_yes_flag: applies } => {
-                return start_rolling_update(release, options, state, *applies, context);
+            KopsCommand::RollingUpdate { options, has_yes_flag } => {
+                return start_rolling_update(release, options, state, *has_yes_flag, context);
             }
             KopsCommand::Reconcile { .. } if !release.has_reconcile_command() => {
                 let fix = "use `kops update cluster` and `kops rolling-update cluster`; `reconcile` needs kOps 1.31";
                 return Err(CommandError::new("Error: unknown command \"reconcile\" for \"kops\"").with_fix(fix));
             }
-            KopsCommand::Reconcile { has_yes_flag: applies } => {
+            KopsCommand::Reconcile { has_yes_flag } => {
                 let state = KopsState {
                     control_plane_template_version: state.cluster_spec_version,
                     worker_template_version: state.cluster_spec_version,
                     ..state
                 };
                 let options = RollingUpdateOptions { uses_reconcile_command: true, ..RollingUpdateOptions::default() };
-                return start_rolling_update(release, &options, state, *applies, context);
+                return start_rolling_update(release, &options, state, *has_yes_flag, context);
             }
             KopsCommand::Validate { wait, count } => {
-                let now = context.actor_context.now();
+                let now = context.turn.now();
                 context.print("Validating cluster");
-                let watch = PollSchedule::new(now, KOPS_API_WAIT_POLL_INTERVAL, Some(*wait));
+                let poll_schedule = PollSchedule::new(now, KOPS_API_WAIT_POLL_INTERVAL, Some(*wait));
                 return continue_command(RunningKopsValidation {
-                    poll_schedule: watch,
+                    poll_schedule,
                     required_successes: *count,
                     consecutive_successes: 0,
                     next_validation_at: now,
@@ -204,7 +195,7 @@ fn set_cluster_spec_version(
     state: KopsState,
     context: &mut CommandContext<'_, '_, '_>,
 ) -> CommandExitResult {
-    if let Err(refusal) = plan_check(oldest_api_server_version(context.actor_context.seen), version) {
+    if let Err(refusal) = plan_check(oldest_api_server_version(context.turn.seen), version) {
         let fix = match refusal {
             VersionSkewError::SkippedMinor { from, .. } => {
                 format!("upgrade the cluster to {}.{} first", from.major, from.minor + 1)
@@ -232,12 +223,10 @@ fn run_upgrade_cluster(
     context.print_table(&rows.map(|row| row.map(str::to_owned).to_vec()));
     if has_yes_flag {
         set_cluster_spec_version(version, state, context)?;
-    }
-    context.print(if has_yes_flag {
-        "\nUpdates applied to configuration."
+        context.print("\nUpdates applied to configuration.");
     } else {
-        "\nMust specify --yes to perform upgrade"
-    });
+        context.print("\nMust specify --yes to perform upgrade");
+    }
     Ok(())
 }
 
@@ -246,10 +235,10 @@ fn run_update_cluster(state: KopsState, has_yes_flag: bool, context: &mut Comman
     if !has_yes_flag {
         return context.print("Must specify --yes to apply changes");
     }
-    let pools = context.actor_context.seen.spec.pools.entries().filter(|(_, pool)| pool.upgrade);
-    context.actor_context.give(Command::SetTemplate { pool: None, version: state.control_plane_template_version });
+    let pools = context.turn.seen.spec.pools.entries().filter(|(_, pool)| pool.upgrade);
+    context.turn.give(Command::SetTemplate { pool: None, version: state.control_plane_template_version });
     for (pool, _) in pools {
-        context.actor_context.give(Command::SetTemplate { pool: Some(pool), version: state.worker_template_version });
+        context.turn.give(Command::SetTemplate { pool: Some(pool), version: state.worker_template_version });
     }
     context.state.kops = Some(state);
     context.print("Cluster changes have been applied to the cloud.\n");
@@ -270,7 +259,7 @@ fn print_instance_groups(
     state: KopsState,
     context: &mut CommandContext<'_, '_, '_>,
 ) -> Result<bool, CommandError> {
-    let seen = context.actor_context.seen;
+    let seen = context.turn.seen;
     let mut groups: BTreeMap<(bool, String), [u32; 2]> = BTreeMap::new();
     for (node, instance) in
         seen.instances().filter(|(node, instance)| instance.running && is_listed_by_kubectl(*node, seen))
@@ -306,24 +295,21 @@ fn start_rolling_update(
     has_yes_flag: bool,
     context: &mut CommandContext<'_, '_, '_>,
 ) -> CommandStartResult {
-    let seen = context.actor_context.seen;
+    let seen = context.turn.seen;
     let is_needed = print_instance_groups(options, state, context)? || options.force;
     if !is_needed || !has_yes_flag {
-        context.print(if is_needed {
-            "\nMust specify --yes to rolling-update."
-        } else {
-            "\nNo rolling-update required."
-        });
+        let why = if is_needed { "\nMust specify --yes to rolling-update." } else { "\nNo rolling-update required." };
+        context.print(why);
         return Ok(None);
     }
     context.state.kops = Some(state);
     // Map each control-plane instance group's name to its current instance's label, as the rolling update expects.
-    let label = |name: &String| {
+    let node_label_of = |name: &String| {
         let node = control_plane_nodes(seen).find(|(node, _)| instance_group_name(*node, seen) == *name);
         node.map_or(name, |(node, _)| &seen.instance(node).label).clone()
     };
     let options = RollingUpdateOptions {
-        instance_groups: options.instance_groups.iter().map(label).collect_vec(),
+        instance_groups: options.instance_groups.iter().map(node_label_of).collect_vec(),
         max_surge: context.config.kops_max_surge,
         max_unavailable: context.config.kops_max_unavailable,
         ..options.clone()
@@ -345,11 +331,10 @@ struct RunningRollingUpdate {
 
 impl RunningCommand for RunningRollingUpdate {
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
-        let (phases, commands) =
-            (context.actor_context.orders.phases.len(), context.actor_context.orders.commands.len());
-        context.actor_context.with_upgrade_goal(self.goal, |turn| self.update.advance_update(turn));
-        for index in phases..context.actor_context.orders.phases.len() {
-            match context.actor_context.orders.phases[index] {
+        let (phases, commands) = (context.turn.orders.phases.len(), context.turn.orders.commands.len());
+        context.turn.with_upgrade_goal(self.goal, |turn| self.update.advance_update(turn));
+        for index in phases..context.turn.orders.phases.len() {
+            match context.turn.orders.phases[index] {
                 (UpgradeUnit::Node(node), StepPhase::Draining, true) => {
                     context.print(format!("Draining the node: \"{}\".", context.node_name(node)));
                 }
@@ -357,8 +342,8 @@ impl RunningCommand for RunningRollingUpdate {
                 (_, _, _) => {}
             }
         }
-        for index in commands..context.actor_context.orders.commands.len() {
-            let (_, command) = context.actor_context.orders.commands[index];
+        for index in commands..context.turn.orders.commands.len() {
+            let (_, command) = context.turn.orders.commands[index];
             if let Command::Terminate(node) = command {
                 context
                     .print(format!("Stopping instance, node \"{}\" (this may take a while).", context.node_name(node)));
@@ -366,7 +351,7 @@ impl RunningCommand for RunningRollingUpdate {
                 context.state.cordoned_by.insert(node, context.log_index);
             }
         }
-        let result = context.actor_context.orders.ended.take()?;
+        let result = context.turn.orders.ended.take()?;
         if result.is_ok() {
             context.print("Rolling update completed for cluster!");
         }
@@ -386,7 +371,7 @@ struct RunningKopsValidation {
 impl RunningCommand for RunningKopsValidation {
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         context.sleep_until(self.next_validation_at).then_some(())?;
-        let seen = context.actor_context.seen;
+        let seen = context.turn.seen;
         let failure = first_validation_failure(seen, ValidatedInstanceGroups::All).map(|failure| failure.message(seen));
         self.consecutive_successes = if failure.is_some() { 0 } else { self.consecutive_successes + 1 };
         let waits = match &failure {
@@ -413,7 +398,7 @@ impl RunningCommand for RunningKopsValidation {
 }
 
 fn print_node_status(context: &mut CommandContext<'_, '_, '_>) {
-    let seen = context.actor_context.seen;
+    let seen = context.turn.seen;
     let mut rows = vec![["NAME", "ROLE", "READY"].map(str::to_owned).to_vec()];
     for (node, object) in kubectl_visible_nodes(seen).filter_map(|node| Some((node, seen.node(node)?))) {
         let role = if seen.instance(node).master.is_some() { "control-plane" } else { "node" };

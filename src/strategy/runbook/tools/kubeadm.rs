@@ -56,9 +56,8 @@ pub(super) fn parse_kubeadm(arguments: &mut CommandArguments) -> Result<KubeadmC
     arguments.take_bool_flag(&["--certificate-renewal"])?;
     let upgrades_etcd = arguments.take_optional_bool(&["--etcd-upgrade"])?.unwrap_or(true);
     if verb == "node" {
-        return arguments.expect_end().map(|()| {
-            KubeadmCommand::Upgrade(KubeadmUpgradeCommand { version: None, is_forced: false, upgrades_etcd })
-        });
+        arguments.expect_end()?;
+        return Ok(KubeadmCommand::Upgrade(KubeadmUpgradeCommand { version: None, is_forced: false, upgrades_etcd }));
     }
     // Without --yes, the operator is assumed to confirm.
     arguments.take_bool_flag(&["--yes", "-y"])?;
@@ -92,12 +91,11 @@ fn run_preflight_checks(
     kubeadm_version: Version,
     context: &mut CommandContext<'_, '_, '_>,
 ) -> CommandExitResult {
-    let seen = context.actor_context.seen;
+    let seen = context.turn.seen;
     if seen.instance(node).master.is_none() {
         let message = "error: couldn't create a Kubernetes client from file \"/etc/kubernetes/admin.conf\"";
-        return Err(
-            CommandError::new(message).with_fix("run this on a control-plane node; workers use `kubeadm upgrade node`")
-        );
+        let fix = "run this on a control-plane node; workers use `kubeadm upgrade node`";
+        return Err(CommandError::new(message).with_fix(fix));
     }
     require_api_available(seen)?;
     context.print("[upgrade/preflight] Running preflight checks\n[upgrade] Running cluster health checks");
@@ -121,7 +119,7 @@ fn require_api_available(cluster_view: &ReportedState<'_>) -> CommandExitResult 
 }
 
 fn print_upgrade_plan(target: Version, kubeadm_version: Version, context: &mut CommandContext<'_, '_, '_>) {
-    let seen = context.actor_context.seen;
+    let seen = context.turn.seen;
     if target <= oldest_api_server_version(seen) {
         return context.print("\nAwesome, you're up-to-date! Enjoy!");
     }
@@ -169,9 +167,8 @@ fn version_policy_error(
     kubeadm_version: Version,
     cluster_view: &ReportedState<'_>,
 ) -> Option<KubeadmVersionPolicyError> {
-    let (cluster, minor) = (oldest_api_server_version(cluster_view), |version: Version| {
-        (u32::from(version.major), u32::from(version.minor))
-    });
+    let cluster = oldest_api_server_version(cluster_view);
+    let minor = |version: Version| (u32::from(version.major), u32::from(version.minor));
     let specified = format!("Specified version to upgrade to \"v{target}\" is");
     let install = format!("install kubeadm {target} on this node first");
     let kubelets = kubectl_visible_nodes(cluster_view).filter_map(|node| Some(cluster_view.node(node)?.version));
@@ -211,7 +208,7 @@ impl KubeadmUpgradeCommand {
         kubeadm_version: Version,
         context: &mut CommandContext<'_, '_, '_>,
     ) -> CommandStartResult {
-        let seen = context.actor_context.seen;
+        let seen = context.turn.seen;
         let version = match self.version {
             Some(version) => {
                 run_preflight_checks(node, kubeadm_version, context)?;
@@ -233,13 +230,9 @@ impl KubeadmUpgradeCommand {
         context.print(format!(
             "[upgrade/control-plane] Upgrading your static Pod-hosted control plane to version \"v{version}\""
         ));
-        let steps = control_plane_steps(
-            context.config.image_pull_time,
-            self.upgrades_etcd,
-            None,
-            Some(STATIC_POD_READY_TIMEOUT),
-        );
-        let run = SingleNodeStepRunner::new(node, steps, context.actor_context.now());
+        let pull_time = context.config.image_pull_time;
+        let steps = control_plane_steps(pull_time, self.upgrades_etcd, None, Some(STATIC_POD_READY_TIMEOUT));
+        let run = SingleNodeStepRunner::new(node, steps, context.turn.now());
         continue_command(RunningStaticPodUpgrade { run, version, is_apply: self.version.is_some() })
     }
 
@@ -249,11 +242,8 @@ impl KubeadmUpgradeCommand {
         kubeadm_version: Version,
         cluster_view: &ReportedState<'_>,
     ) -> CommandExitResult {
-        let Some(error) = version_policy_error(target, kubeadm_version, cluster_view)
-            .filter(|error| error.is_fatal || !self.is_forced)
-        else {
-            return Ok(());
-        };
+        let error = version_policy_error(target, kubeadm_version, cluster_view);
+        let Some(error) = error.filter(|error| error.is_fatal || !self.is_forced) else { return Ok(()) };
         let (kind, advice) = match error.is_fatal {
             true => ("fatal errors", "Please fix the misalignments highlighted above and try upgrading again"),
             false => ("errors", "Can be bypassed if you pass the --force flag"),
@@ -274,12 +264,11 @@ struct RunningStaticPodUpgrade {
 
 impl RunningCommand for RunningStaticPodUpgrade {
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
-        let (given, version) = (context.actor_context.orders.commands.len(), self.version);
-        let goal = TargetVersions { plane: version, ..context.actor_context.seen.goal };
-        let result = context.actor_context.with_upgrade_goal(goal, |turn| self.run.advance_to_result(turn));
-        for index in given..context.actor_context.orders.commands.len() {
-            if let (_, Command::SwapStaticPod { process, version: new, .. }) =
-                context.actor_context.orders.commands[index]
+        let (given, version) = (context.turn.orders.commands.len(), self.version);
+        let goal = TargetVersions { plane: version, ..context.turn.seen.goal };
+        let result = context.turn.with_upgrade_goal(goal, |turn| self.run.advance_to_result(turn));
+        for index in given..context.turn.orders.commands.len() {
+            if let (_, Command::SwapStaticPod { process, version: new, .. }) = context.turn.orders.commands[index]
                 && new == version
             {
                 context.print(format!("[upgrade/staticpods] Preparing for \"{}\" upgrade", process.name()));

@@ -78,10 +78,8 @@ pub(super) fn parse_command(words: &[String], has_host: bool) -> Result<(String,
         "systemctl" | "reboot" => RunbookAction::OnNode(NodeAction::Systemd(systemd::parse_systemd(&mut arguments)?)),
         "etcdctl" | "etcdutl" => RunbookAction::OnNode(NodeAction::Etcdctl(etcdctl::parse_etcdctl(&mut arguments)?)),
         "exit" | "logout" => {
-            return Err(UsageError::new(
-                "`exit` can only close an `ssh NODE` session",
-                "a runbook ends after its last line",
-            ));
+            let help = "a runbook ends after its last line";
+            return Err(UsageError::new("`exit` can only close an `ssh NODE` session", help));
         }
         other => return Err(UsageError::unsupported(other, other, &SUPPORTED_RUNBOOK_PROGRAMS)),
     };
@@ -109,16 +107,13 @@ impl RunbookAction {
             }
             RunbookAction::Sleep(span) => {
                 context.enter_phase(UpgradeUnit::Cluster, StepPhase::Soak);
-                continue_command(SleepUntil(context.actor_context.now() + *span))
+                continue_command(SleepUntil(context.turn.now() + *span))
             }
-            RunbookAction::Fault(fault) => {
-                let order = context.actor_context.give(Command::InjectFault(*fault));
-                continue_command(CommandAwaitingResponse {
-                    request_id: order,
-                    on_success: String::new(),
-                    on_error: CommandError::from_api_error,
-                })
-            }
+            RunbookAction::Fault(fault) => continue_command(CommandAwaitingResponse {
+                request_id: context.turn.give(Command::InjectFault(*fault)),
+                on_success: String::new(),
+                on_error: CommandError::from_api_error,
+            }),
             RunbookAction::Kubectl(command) => command.start(context),
             RunbookAction::Kops(command) => command.start(context),
             RunbookAction::OnNode(command) => {
@@ -203,7 +198,7 @@ struct CommandAwaitingResponse {
 
 impl RunningCommand for CommandAwaitingResponse {
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
-        let result = context.actor_context.answer(self.request_id)?;
+        let result = context.turn.answer(self.request_id)?;
         if result.is_ok() && !self.on_success.is_empty() {
             context.print(&self.on_success);
         }

@@ -13,7 +13,7 @@ pub(in crate::strategy::runbook) fn start_ssh_connection(
     host: &str,
     context: &mut CommandContext<'_, '_, '_>,
 ) -> Result<(NodeId, u32), CommandError> {
-    let seen = context.actor_context.seen;
+    let seen = context.turn.seen;
     let Some(node) = context.state.nodes.find(host).filter(|node| seen.instance(*node).running) else {
         let failure = CommandError::new(format!("ssh: Could not resolve hostname {host}: Name or service not known"));
         let fix = "use a name that `kubectl get nodes` shows in `rollproof shell`";
@@ -24,7 +24,7 @@ pub(in crate::strategy::runbook) fn start_ssh_connection(
     if reboot.is_some_and(|reboot| reboot.standing(seen) < BootProgress::Joining) {
         return Err(no_route_to_host_error(host).with_fix("wait with `sleep` until the node has rebooted"));
     }
-    Ok((node, context.actor_context.give(Command::Connect(node))))
+    Ok((node, context.turn.give(Command::Connect(node))))
 }
 
 /// The error for a node that is down.

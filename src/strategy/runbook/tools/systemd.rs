@@ -27,9 +27,8 @@ pub(super) fn parse_systemd(arguments: &mut CommandArguments) -> Result<SystemdC
         arguments.take_subcommand(&["daemon-reload", "restart", "reboot"])?
     };
     if verb != "restart" {
-        return arguments
-            .expect_end()
-            .map(|()| if verb == "reboot" { SystemdCommand::Reboot } else { SystemdCommand::Reload });
+        arguments.expect_end()?;
+        return Ok(if verb == "reboot" { SystemdCommand::Reboot } else { SystemdCommand::Reload });
     }
     let unit = arguments.take_operands(1..=1, "one unit")?.concat();
     match unit.trim_end_matches(".service") {
@@ -46,11 +45,11 @@ impl SystemdCommand {
                 // As in the kubeadm strategy, kube-proxy gets its new version together with the kubelet.
                 let is_upgrade = context.state.kubelets_awaiting_restart.contains_key(&node);
                 let processes = [NodeProcess::Kubelet, NodeProcess::Proxy];
-                restart_node_processes(node, &processes[..if is_upgrade { 2 } else { 1 }], context.actor_context);
+                restart_node_processes(node, &processes[..if is_upgrade { 2 } else { 1 }], context.turn);
             }
             SystemdCommand::Reboot => {
-                context.actor_context.give(Command::Reboot(node));
-                context.state.reboot_requested_at.insert(node, context.actor_context.now());
+                context.turn.give(Command::Reboot(node));
+                context.state.reboot_requested_at.insert(node, context.turn.now());
                 context.print(format!("Connection to {} closed by remote host.", context.node_name(node)));
             }
         }
@@ -58,7 +57,7 @@ impl SystemdCommand {
             context.state.undrained_upgrade.get_or_insert((context.log_index, node));
         }
         context.enter_phase(UpgradeUnit::Node(node), StepPhase::Transition);
-        continue_command(SleepUntil(context.actor_context.now() + SYSTEMCTL_COMMAND_DURATION))
+        continue_command(SleepUntil(context.turn.now() + SYSTEMCTL_COMMAND_DURATION))
     }
 }
 
@@ -67,7 +66,7 @@ impl SystemdCommand {
 /// Source: Kubernetes documentation, "Version Skew Policy": pods must be drained first, because in-place minor version
 /// kubelet upgrades are not supported.
 fn skips_required_drain(node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> bool {
-    let seen = context.actor_context.seen;
+    let seen = context.turn.seen;
     let stays = |pod: PodId| !seen.is_of_daemon_set(pod) && seen.pod(pod).is_some_and(|pod| pod.deleting.is_none());
     let installed = NodePackages::kubelet_version(node, context);
     seen.node(node).is_some_and(|running| running.version.minor != installed.minor)

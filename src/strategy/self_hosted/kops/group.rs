@@ -11,7 +11,6 @@ use super::validation_loop::ValidationLoop;
 use crate::base::{Collect, IntOrPercent, Span, Time};
 use crate::strategy::checks::validation::InstanceGroupKey;
 use crate::strategy::turn::ActorTurn;
-use crate::strategy::wait::WaitReason;
 use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
 use crate::world::messages::fact::{StepPhase, UpgradeUnit};
@@ -121,12 +120,12 @@ impl InstanceGroupUpdate {
     /// Advances each instance replacement, then the instance group's update. Returns whether the group's state
     /// advanced.
     pub(super) fn advance_update(&mut self, settings: &KopsSettings, turn: &mut ActorTurn<'_, '_>) -> bool {
-        for member in &mut self.running_updates {
-            let before = member.has_terminated();
-            member.advance_update(settings, turn);
+        for update in &mut self.running_updates {
+            let was_terminated = update.has_terminated();
+            update.advance_update(settings, turn);
             // Skip detached instances: they were already recorded as removed, and replaced, when they were detached.
-            if member.has_terminated() && !before && !self.detached.contains(&member.node()) {
-                self.removed_instances.push(member.node());
+            if update.has_terminated() && !was_terminated && !self.detached.contains(&update.node()) {
+                self.removed_instances.push(update.node());
             }
         }
         let Some(next) = self.next_state(settings, turn) else { return false };
@@ -142,59 +141,39 @@ impl InstanceGroupUpdate {
     fn next_state(&mut self, settings: &KopsSettings, turn: &mut ActorTurn<'_, '_>) -> Option<GroupUpdateState> {
         match &mut self.state {
             GroupUpdateState::Begin => Some(self.begin_group_update(settings, turn)),
-            GroupUpdateState::ValidateBefore(gate) => {
-                let result = gate.validate_if_due(turn)?;
-                Some(
-                    fail_or_ignore_validation_error(result, settings, turn)
-                        .map_or_else(GroupUpdateState::Abort, |()| self.start_tainting(settings, turn)),
-                )
+            GroupUpdateState::ValidateBefore(validation) => {
+                let result = run_validation(validation, settings, turn)?;
+                Some(result.map_or_else(GroupUpdateState::Abort, |()| self.start_tainting(settings, turn)))
             }
             GroupUpdateState::Taint(tainting) => {
                 let tainted = tainting.advance_tainting(&mut self.soft_tainted_nodes, settings, turn)?;
                 Some(tainted.map_or_else(GroupUpdateState::Abort, |()| self.state_after_tainting()))
             }
             GroupUpdateState::Detach => Some(self.detach_instances_for_surge(turn)),
-            GroupUpdateState::DetachInterval { until } => {
-                let over = turn.now() >= *until;
-                over.then(|| {
-                    GroupUpdateState::ValidateAfterDetach(ValidationLoop::start_after_instance_update(
-                        settings,
-                        self.key,
-                        self.timeline_subject(),
-                        turn,
-                    ))
-                })
-            }
-            GroupUpdateState::ValidateAfterDetach(gate) => {
-                let result = gate.validate_if_due(turn)?;
-                Some(
-                    fail_or_ignore_validation_error(result, settings, turn)
-                        .map_or_else(GroupUpdateState::Abort, |()| self.state_after_surge(turn)),
-                )
+            GroupUpdateState::DetachInterval { until } => (turn.now() >= *until).then(|| {
+                let validation = ValidationLoop::start(settings, self.key, self.timeline_subject(), turn);
+                GroupUpdateState::ValidateAfterDetach(validation)
+            }),
+            GroupUpdateState::ValidateAfterDetach(validation) => {
+                let result = run_validation(validation, settings, turn)?;
+                Some(result.map_or_else(GroupUpdateState::Abort, |()| self.state_after_surge(turn)))
             }
             GroupUpdateState::StartNextInstance => Some(self.start_next_instance_update(turn)),
             GroupUpdateState::WaitForOneInstance => {
-                let over = self.running_updates.iter().position(|member| member.result().is_some())?;
-                Some(self.on_instance_finished(over, settings, turn))
+                let finished_index = self.running_updates.iter().position(|update| update.result().is_some())?;
+                Some(self.on_instance_finished(finished_index, settings, turn))
             }
-            GroupUpdateState::ValidateAfterInstance(gate) => {
-                let result = gate.validate_if_due(turn)?;
-                Some(
-                    fail_or_ignore_validation_error(result, settings, turn)
-                        .map_or_else(GroupUpdateState::Abort, |()| {
-                            self.collect_finished_updates(GroupUpdateState::StartNextInstance)
-                        }),
-                )
-            }
+            GroupUpdateState::ValidateAfterInstance(validation) => match run_validation(validation, settings, turn)? {
+                Ok(()) => Some(self.collect_finished_updates(GroupUpdateState::StartNextInstance)),
+                Err(error) => Some(GroupUpdateState::Abort(error)),
+            },
             GroupUpdateState::WaitForRemaining => self.await_remaining_instances(settings, turn),
-            GroupUpdateState::FinalValidation(gate) => {
-                let result = gate.validate_if_due(turn)?;
-                Some(GroupUpdateState::Finished(fail_or_ignore_validation_error(result, settings, turn)))
+            GroupUpdateState::FinalValidation(validation) => {
+                run_validation(validation, settings, turn).map(GroupUpdateState::Finished)
             }
             GroupUpdateState::Abort(error) => {
-                let error = error.clone();
-                self.running_updates.retain(|member| member.result().is_none());
-                self.running_updates.is_empty().then_some(GroupUpdateState::Finished(Err(error)))
+                self.running_updates.retain(|update| update.result().is_none());
+                self.running_updates.is_empty().then(|| GroupUpdateState::Finished(Err(error.clone())))
             }
             GroupUpdateState::Finished(_) => None,
         }
@@ -217,20 +196,16 @@ impl InstanceGroupUpdate {
         if settings.cloudonly {
             return GroupUpdateState::StartNextInstance;
         }
-        GroupUpdateState::ValidateBefore(ValidationLoop::start_before_group_update(
-            settings,
-            self.key,
-            self.timeline_subject(),
-            turn,
-        ))
+        let validation = ValidationLoop::start_before_group_update(settings, self.key, self.timeline_subject(), turn);
+        GroupUpdateState::ValidateBefore(validation)
     }
 
     /// Starts adding a PreferNoSchedule taint to the uncordoned nodes to replace, if this kOps release does so.
     fn start_tainting(&self, settings: &KopsSettings, turn: &ActorTurn<'_, '_>) -> GroupUpdateState {
         let schedulable = |node: &NodeId| turn.seen.node(*node).is_some_and(|object| !object.unschedulable);
         let nodes = self.instances_to_replace.iter().map(|machine| machine.node).filter(schedulable);
-        let ahead = if settings.release.taints_prefer_no_schedule { nodes.collect() } else { VecDeque::new() };
-        GroupUpdateState::Taint(NodeTaintingProgress { pending_nodes: ahead, request_in_flight: None })
+        let pending_nodes = if settings.release.taints_prefer_no_schedule { nodes.collect() } else { VecDeque::new() };
+        GroupUpdateState::Taint(NodeTaintingProgress { pending_nodes, request_in_flight: None })
     }
 
     fn state_after_tainting(&self) -> GroupUpdateState {
@@ -293,23 +268,24 @@ impl InstanceGroupUpdate {
         settings: &KopsSettings,
         turn: &mut ActorTurn<'_, '_>,
     ) -> GroupUpdateState {
-        let member = self.running_updates.remove(running_index);
-        match member.result() {
+        let update = self.running_updates.remove(running_index);
+        match update.result() {
             Some(Err(error)) => GroupUpdateState::Abort(error.clone()),
             Some(Ok(())) | None if settings.cloudonly => {
                 self.collect_finished_updates(GroupUpdateState::StartNextInstance)
             }
-            Some(Ok(())) | None => GroupUpdateState::ValidateAfterInstance(
-                ValidationLoop::start_after_instance_update(settings, self.key, UpgradeUnit::Node(member.node()), turn),
-            ),
+            Some(Ok(())) | None => {
+                let unit = UpgradeUnit::Node(update.node());
+                GroupUpdateState::ValidateAfterInstance(ValidationLoop::start(settings, self.key, unit, turn))
+            }
         }
     }
 
     /// Removes finished instance updates from the running list. Returns `next_state`, or `Abort` if any of them failed.
     fn collect_finished_updates(&mut self, next_state: GroupUpdateState) -> GroupUpdateState {
         let failed =
-            self.running_updates.iter().find_map(|member| member.result().and_then(|result| result.clone().err()));
-        self.running_updates.retain(|member| member.result().is_none());
+            self.running_updates.iter().find_map(|update| update.result().and_then(|result| result.clone().err()));
+        self.running_updates.retain(|update| update.result().is_none());
         failed.map_or(next_state, GroupUpdateState::Abort)
     }
 
@@ -327,12 +303,10 @@ impl InstanceGroupUpdate {
         match (self.running_updates.is_empty(), settings.cloudonly) {
             (false, _) => None,
             (true, true) => Some(GroupUpdateState::Finished(Ok(()))),
-            (true, false) => Some(GroupUpdateState::FinalValidation(ValidationLoop::start_after_instance_update(
-                settings,
-                self.key,
-                UpgradeUnit::Node(last),
-                turn,
-            ))),
+            (true, false) => {
+                let validation = ValidationLoop::start(settings, self.key, UpgradeUnit::Node(last), turn);
+                Some(GroupUpdateState::FinalValidation(validation))
+            }
         }
     }
 
@@ -340,20 +314,15 @@ impl InstanceGroupUpdate {
         if self.running_updates.len() > 1 {
             turn.wait.parts.reserve(self.running_updates.len());
         }
-        for member in &self.running_updates {
-            member.register_wakeups(turn);
+        for update in &self.running_updates {
+            update.register_wakeups(turn);
         }
         match &mut self.state {
-            GroupUpdateState::ValidateBefore(gate)
-            | GroupUpdateState::ValidateAfterDetach(gate)
-            | GroupUpdateState::ValidateAfterInstance(gate)
-            | GroupUpdateState::FinalValidation(gate) => {
-                gate.register_wakeups(turn);
-            }
-            GroupUpdateState::DetachInterval { until } => {
-                turn.until(*until);
-                turn.blocked(WaitReason::Pause);
-            }
+            GroupUpdateState::ValidateBefore(validation)
+            | GroupUpdateState::ValidateAfterDetach(validation)
+            | GroupUpdateState::ValidateAfterInstance(validation)
+            | GroupUpdateState::FinalValidation(validation) => validation.register_wakeups(turn),
+            GroupUpdateState::DetachInterval { until } => turn.pause_until(*until),
             GroupUpdateState::Begin
             | GroupUpdateState::Taint(_)
             | GroupUpdateState::Detach
@@ -366,20 +335,18 @@ impl InstanceGroupUpdate {
     }
 }
 
-/// Turns a failed validation into an error, or only logs it if `fail_on_validate_error` is false.
-fn fail_or_ignore_validation_error(
-    result: Result<(), String>,
+/// Advances a cluster validation and returns its result. Unless `fail_on_validate_error` is set, only logs a failure.
+fn run_validation(
+    validation: &mut ValidationLoop,
     settings: &KopsSettings,
     turn: &mut ActorTurn<'_, '_>,
-) -> Result<(), RollingUpdateError> {
-    match result {
-        Err(why) if settings.fail_on_validate_error => Err(RollingUpdateError::Validation(why)),
-        Err(why) => {
-            turn.remark(format!("ignoring error: {why}"));
-            Ok(())
-        }
-        Ok(()) => Ok(()),
+) -> Option<Result<(), RollingUpdateError>> {
+    match validation.validate_if_due(turn)? {
+        Err(why) if settings.fail_on_validate_error => return Some(Err(RollingUpdateError::Validation(why))),
+        Err(why) => turn.remark(format!("ignoring error: {why}")),
+        Ok(()) => {}
     }
+    Some(Ok(()))
 }
 
 impl NodeTaintingProgress {

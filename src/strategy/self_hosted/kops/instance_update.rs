@@ -86,9 +86,9 @@ enum InstanceUpdateState {
 }
 
 impl InstanceUpdate {
-    pub(super) fn new(machine: InstanceToReplace, interval: Span) -> InstanceUpdate {
+    pub(super) fn new(instance: InstanceToReplace, interval: Span) -> InstanceUpdate {
         InstanceUpdate {
-            instance: machine,
+            instance,
             post_terminate_delay: interval,
             phase: None,
             terminated: false,
@@ -102,17 +102,7 @@ impl InstanceUpdate {
 
     /// Returns the result of the instance's drain and termination once they have finished.
     pub(super) fn result(&self) -> Option<&Result<(), RollingUpdateError>> {
-        match &self.state {
-            InstanceUpdateState::Finished(result) => Some(result),
-            InstanceUpdateState::Begin
-            | InstanceUpdateState::Cordon(_)
-            | InstanceUpdateState::ExcludeFromBalancers(_)
-            | InstanceUpdateState::Deregister { .. }
-            | InstanceUpdateState::Drain(_)
-            | InstanceUpdateState::PostDrainDelay { .. }
-            | InstanceUpdateState::Terminate
-            | InstanceUpdateState::PostTerminateDelay { .. } => None,
-        }
+        if let InstanceUpdateState::Finished(result) = &self.state { Some(result) } else { None }
     }
 
     /// Advances the instance's drain and termination as far as possible.
@@ -135,8 +125,8 @@ impl InstanceUpdate {
                 Some(self.on_excluded_from_lb(result, settings, turn))
             }
             InstanceUpdateState::Deregister { control_plane_node: master, since } => {
-                let looks = Poll { phase: *since, period: LB_DEREGISTRATION_POLL_INTERVAL }.ticks_at(now);
-                (looks && !turn.seen.is_balanced(*master)).then(|| self.start_drain(settings, turn))
+                let is_poll_due = Poll { phase: *since, period: LB_DEREGISTRATION_POLL_INTERVAL }.ticks_at(now);
+                (is_poll_due && !turn.seen.is_balanced(*master)).then(|| self.start_drain(settings, turn))
             }
             InstanceUpdateState::Drain(drain) => {
                 let drained = drain.step(turn)?;
@@ -144,13 +134,10 @@ impl InstanceUpdate {
             }
             InstanceUpdateState::PostDrainDelay { until } => (now >= *until).then_some(InstanceUpdateState::Terminate),
             InstanceUpdateState::Terminate => Some(self.terminate_instance(turn)),
-            InstanceUpdateState::PostTerminateDelay { until } => {
-                let over = now >= *until;
-                over.then(|| {
-                    self.enter_phase(None, turn);
-                    InstanceUpdateState::Finished(Ok(()))
-                })
-            }
+            InstanceUpdateState::PostTerminateDelay { until } => (now >= *until).then(|| {
+                self.enter_phase(None, turn);
+                InstanceUpdateState::Finished(Ok(()))
+            }),
             InstanceUpdateState::Finished(_) => None,
         }
     }
@@ -193,11 +180,8 @@ impl InstanceUpdate {
         if let Err(error) = result
             && error != ApiError::NotFound
         {
-            return self.on_drain_failed(
-                &format!("error excluding node from load balancer: {}", error.name()),
-                settings,
-                turn,
-            );
+            let reason = format!("error excluding node from load balancer: {}", error.name());
+            return self.on_drain_failed(&reason, settings, turn);
         }
         // Only control-plane nodes are deregistered here; workers leave Service load balancers by the exclusion label.
         // A sole API server stays registered, or its own node could not be drained (kops issue 14172).
@@ -235,24 +219,14 @@ impl InstanceUpdate {
         InstanceUpdateState::PostDrainDelay { until: turn.now() + settings.post_drain_delay }
     }
 
+    /// Fails the instance's update if `fail_on_drain_error` is set. Otherwise terminates the instance anyway.
     fn on_drain_failed(
         &mut self,
         reason: &str,
         settings: &KopsSettings,
         turn: &mut ActorTurn<'_, '_>,
     ) -> InstanceUpdateState {
-        let text = format!("failed to drain node {}: {reason}", self.instance.node_name);
-        self.fail_or_terminate_anyway(RollingUpdateError::Drain(text), settings, turn)
-    }
-
-    /// Handles a drain error. With `fail_on_drain_error`, stops and leaves the node as it is; otherwise proceeds to
-    /// terminate it.
-    fn fail_or_terminate_anyway(
-        &mut self,
-        error: RollingUpdateError,
-        settings: &KopsSettings,
-        turn: &mut ActorTurn<'_, '_>,
-    ) -> InstanceUpdateState {
+        let error = RollingUpdateError::Drain(format!("failed to drain node {}: {reason}", self.instance.node_name));
         self.enter_phase(None, turn);
         if settings.fail_on_drain_error {
             return InstanceUpdateState::Finished(Err(error));
@@ -284,12 +258,10 @@ impl InstanceUpdate {
         match &self.state {
             InstanceUpdateState::Drain(drain) => drain.arm(turn),
             InstanceUpdateState::PostDrainDelay { until } | InstanceUpdateState::PostTerminateDelay { until } => {
-                turn.until(*until);
-                turn.blocked(WaitReason::Pause);
+                turn.pause_until(*until)
             }
             InstanceUpdateState::Deregister { since, .. } => {
-                turn.until(Poll { phase: *since, period: LB_DEREGISTRATION_POLL_INTERVAL }.after(turn.now()));
-                turn.blocked(WaitReason::Pause);
+                turn.pause_until(Poll { phase: *since, period: LB_DEREGISTRATION_POLL_INTERVAL }.after(turn.now()))
             }
             InstanceUpdateState::Begin
             | InstanceUpdateState::Cordon(_)

@@ -6,7 +6,7 @@ use crate::strategy::turn::ActorTurn;
 use crate::strategy::wait::Poll;
 use crate::world::ids::NodeId;
 use crate::world::messages::fact::{StepPhase, UpgradeUnit};
-use crate::world::messages::reported::{ReportedState, WatchedState};
+use crate::world::messages::reported::{Instance, ReportedState, WatchedState};
 use crate::world::store::NodeReady;
 
 /// How often a replacement instance is polled to record its phases in the report's timeline. rollproof's choice.
@@ -91,7 +91,7 @@ fn find_replacement_instance(
     cluster_view: &ReportedState<'_>,
 ) -> Option<NodeId> {
     let gone = cluster_view.instance(replaced_node);
-    let same = |machine: &crate::world::messages::reported::Instance| {
+    let same = |machine: &Instance| {
         machine.running && (machine.pool, machine.master, machine.slot) == (gone.pool, gone.master, gone.slot)
     };
     cluster_view

@@ -12,6 +12,7 @@ use super::settings::{InstanceGroupRoles, KopsSettings};
 use crate::base::{Collect, DynSort, Span, Time};
 use crate::strategy::actor::{Actor, Orders, Poll, WaitReason, Wakeups};
 use crate::strategy::checks::validation::InstanceGroupKey;
+use crate::strategy::start::waits_for_start;
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::{NodeId, PoolId};
 use crate::world::messages::command::{Command, CommandResponse};
@@ -56,12 +57,10 @@ enum RollingUpdateStage {
 
 impl Actor for RollingUpdate {
     fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
-        let mut numbers = self.command_ids;
-        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
+        let mut command_ids = self.command_ids;
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut command_ids);
         self.advance_update(&mut turn);
-        let wait = turn.wait;
-        self.command_ids = numbers;
-        wait
+        turn.finish(&mut self.command_ids)
     }
 
     fn api_rate(&self) -> (u32, u32) {
@@ -75,19 +74,16 @@ impl Actor for RollingUpdate {
 
 impl RollingUpdate {
     pub(super) fn new(settings: KopsSettings) -> RollingUpdate {
-        let (groups, replacements, errors) = (Vec::new(), Vec::new(), Vec::new());
-        let (numbers, stage, nodes_follow) =
-            (CommandIds::default(), RollingUpdateStage::NotStarted, settings.uses_reconcile_command());
         RollingUpdate {
+            workers_still_to_update: settings.uses_reconcile_command(),
             settings,
             pool_settings: BTreeMap::new(),
-            command_ids: numbers,
-            stage,
-            remaining_groups: groups,
-            workers_still_to_update: nodes_follow,
-            replacements,
+            command_ids: CommandIds::default(),
+            stage: RollingUpdateStage::NotStarted,
+            remaining_groups: Vec::new(),
+            replacements: Vec::new(),
             last_checked_counters: None,
-            errors,
+            errors: Vec::new(),
         }
     }
 
@@ -104,11 +100,8 @@ impl RollingUpdate {
 
     /// Advances the kOps rolling update, and stores its result in `turn.orders.ended` once it has finished.
     pub(in crate::strategy) fn advance_update(&mut self, turn: &mut ActorTurn<'_, '_>) {
-        let start = Time::ZERO + self.settings.start_delay;
         if self.stage == RollingUpdateStage::NotStarted {
-            if turn.now() < start {
-                turn.until(start);
-                turn.blocked(WaitReason::Pause);
+            if waits_for_start(self.settings.start_delay, turn) {
                 return;
             }
             self.begin_rolling_update(turn);
@@ -147,15 +140,15 @@ impl RollingUpdate {
     }
 
     fn await_api_server(&mut self, since: Time, turn: &mut ActorTurn<'_, '_>) {
-        let looks = Poll { phase: since, period: KOPS_API_WAIT_POLL_INTERVAL };
-        let due = looks.ticks_at(turn.now());
+        let poll = Poll { phase: since, period: KOPS_API_WAIT_POLL_INTERVAL };
+        let due = poll.ticks_at(turn.now());
         if turn.seen.api.is_ok() && due {
             self.stage = RollingUpdateStage::Rolling;
             self.list_groups_to_update(turn);
         } else if due && turn.now() > since + KOPS_API_WAIT_TIMEOUT {
             self.finish(Err("waiting for kubernetes API to be served: wait time exceeded".to_owned()), turn);
         } else {
-            turn.until(looks.after(turn.now()));
+            turn.until(poll.after(turn.now()));
             turn.blocked(WaitReason::ApiSilent);
         }
     }
@@ -193,28 +186,26 @@ impl RollingUpdate {
             self.replacements.push(ReplacementNodeTracker::start(node, turn));
         }
         let Some(result) = group.result().cloned() else { return moved };
-        let (name, control_plane) = (group.name().to_owned(), group.is_control_plane());
-        self.remaining_groups.remove(0);
+        let group = self.remaining_groups.remove(0);
         if let Err(error) = result {
-            self.on_group_failed(&name, control_plane, &error, turn);
+            self.on_group_failed(&group, &error, turn);
         }
         true
     }
 
     fn on_group_failed(
         &mut self,
-        name: &str,
-        is_control_plane: bool,
+        group: &InstanceGroupUpdate,
         error: &RollingUpdateError,
         turn: &mut ActorTurn<'_, '_>,
     ) {
         let release = self.settings.release;
-        let stops = if is_control_plane {
+        let stops = if group.is_control_plane() {
             release.stops_on_control_plane_error
         } else {
             release.exits_on_timeout && error.stops_whole_update()
         };
-        let text = format!("instance group {name}: {error}");
+        let text = format!("instance group {}: {error}", group.name());
         turn.remark(text.clone());
         self.errors.push(text);
         if stops {
@@ -252,7 +243,7 @@ fn update_worker_launch_templates(turn: &mut ActorTurn<'_, '_>) {
 /// Returns the instance groups with nodes to replace: the control plane first, then by name. Fails with the name of a
 /// requested group that does not exist.
 fn groups_to_update(
-    roll: &RollingUpdate,
+    update: &RollingUpdate,
     roles: InstanceGroupRoles,
     cluster_view: &ReportedState<'_>,
 ) -> Result<Vec<InstanceGroupUpdate>, String> {
@@ -267,17 +258,17 @@ fn groups_to_update(
             keys.push((matches!(key, InstanceGroupKey::Pool(_)), name, key));
         }
     }
-    let asked = &roll.settings.instance_groups;
-    if let Some(unknown) = asked.iter().find(|asked| !keys.iter().any(|(_, name, _)| name == *asked)) {
+    let requested = &update.settings.instance_groups;
+    if let Some(unknown) = requested.iter().find(|requested| !keys.iter().any(|(_, name, _)| name == *requested)) {
         return Err(unknown.clone());
     }
     keys.retain(|(_, name, key)| {
-        is_group_selected(*key, roles, cluster_view) && (asked.is_empty() || asked.contains(name))
+        is_group_selected(*key, roles, cluster_view) && (requested.is_empty() || requested.contains(name))
     });
     keys.dyn_sort();
     Ok(keys
         .into_iter()
-        .filter_map(|(_, name, key)| build_group_update_if_needed(key, name, roll.settings_of(key), cluster_view))
+        .filter_map(|(_, name, key)| build_group_update_if_needed(key, name, update.settings_of(key), cluster_view))
         .collect_vec())
 }
 

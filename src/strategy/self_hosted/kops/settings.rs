@@ -2,6 +2,7 @@
 
 use crate::base::{Collect, IntOrPercent, Span};
 use crate::config::{Setting, SettingKind, SettingValues};
+use crate::strategy::machinery::unless_zero;
 use crate::strategy::start::START;
 
 /// Delay after a failed cluster validation. Source: kops `cmd/kops/rolling-update_cluster.go`, ValidateTickDuration.
@@ -130,7 +131,7 @@ impl KopsSettings {
             post_drain_delay: values.span("post_drain_delay"),
             validation_timeout: values.span("validation_timeout"),
             validate_count: values.count("validate_count"),
-            drain_timeout: Some(values.span("drain_timeout")).filter(|timeout| !timeout.is_zero()),
+            drain_timeout: unless_zero(values, "drain_timeout"),
             fail_on_drain_error: values.flag("fail_on_drain_error"),
             fail_on_validate_error: values.flag("fail_on_validate_error"),
             cloudonly: values.flag("cloudonly"),

@@ -49,16 +49,16 @@ impl ValidationLoop {
         timeline_unit: UpgradeUnit,
         turn: &mut ActorTurn<'_, '_>,
     ) -> ValidationLoop {
-        let single = !settings.release.retries_first_validation;
+        let single_attempt = !settings.release.retries_first_validation;
         ValidationLoop {
-            single_attempt: single,
+            single_attempt,
             required_successes: 1,
-            ..ValidationLoop::start_after_instance_update(settings, group, timeline_unit, turn)
+            ..ValidationLoop::start(settings, group, timeline_unit, turn)
         }
     }
 
-    /// Starts the cluster validation that follows the detachment or termination of an instance.
-    pub(super) fn start_after_instance_update(
+    /// Starts a cluster validation that needs `validate_count` successes, as after an instance is removed.
+    pub(super) fn start(
         settings: &KopsSettings,
         group: InstanceGroupKey,
         timeline_unit: UpgradeUnit,
@@ -129,42 +129,36 @@ impl ValidationLoop {
     /// Fails cluster validation exactly at its timeout, even between two attempts, as older kOps releases do.
     fn check_timeout(&mut self, turn: &ActorTurn<'_, '_>) -> Option<Result<(), String>> {
         let NextValidationTime::Retry { .. } = self.next_validation else { return None };
-        let over = self.stops_exactly_at_deadline && turn.now() >= self.deadline;
-        over.then(|| {
-            let why = self
-                .cache
-                .first_failure_memoized(turn.seen, self.relevant_groups)
-                .map(|failure| failure.message(turn.seen));
-            Err(format!(
-                "cluster validation timed out: {}",
-                why.unwrap_or_else(|| "the cluster became healthy only after the timeout".into())
-            ))
+        let has_timed_out = self.stops_exactly_at_deadline && turn.now() >= self.deadline;
+        has_timed_out.then(|| {
+            let failure = self.cache.first_failure_memoized(turn.seen, self.relevant_groups);
+            let why = failure.map(|failure| failure.message(turn.seen));
+            let why = why.as_deref().unwrap_or("the cluster became healthy only after the timeout");
+            Err(format!("cluster validation timed out: {why}"))
         })
     }
 
     pub(super) fn register_wakeups(&mut self, turn: &mut ActorTurn<'_, '_>) {
         let now = turn.now();
         match self.next_validation {
-            NextValidationTime::At(at) => {
-                turn.until(at);
-                turn.blocked(WaitReason::Pause);
-            }
+            NextValidationTime::At(at) => turn.pause_until(at),
             NextValidationTime::Retry { since } => {
-                let tick = validation_retry_poll(since);
-                turn.poll(tick, WatchedState::Anything);
+                let retries = validation_retry_poll(since);
+                turn.poll(retries, WatchedState::Anything);
                 turn.until(if self.stops_exactly_at_deadline {
                     self.deadline
                 } else {
-                    tick.from(self.deadline).max(tick.after(now))
+                    retries.from(self.deadline).max(retries.after(now))
                 });
                 match self.cache.recheck_or_find_failure(turn.seen, self.relevant_groups) {
                     Some(failure) => {
-                        self.last_failure.take_if(|(told, _)| *told != failure);
-                        let (_, words) = self.last_failure.get_or_insert_with(|| (failure, failure.message(turn.seen)));
-                        turn.blocked(WaitReason::Gate(words.clone()));
+                        self.last_failure.take_if(|(previous, _)| *previous != failure);
+                        let (_, message) =
+                            self.last_failure.get_or_insert_with(|| (failure, failure.message(turn.seen)));
+                        turn.blocked(WaitReason::Gate(message.clone()));
                     }
                     // The cluster became valid between two attempts, so wake up for the next attempt to recheck it.
-                    None => turn.until(tick.after(now)),
+                    None => turn.until(retries.after(now)),
                 }
             }
         }

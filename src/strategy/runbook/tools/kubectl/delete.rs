@@ -64,14 +64,14 @@ impl DeleteCommand {
             );
         }
         // kubectl deletes the named pods that exist even if another named pod does not.
-        let missing = self.selection.pods(context).err().filter(|_| !self.ignores_missing);
+        let not_found_error = self.selection.pods(context).err().filter(|_| !self.ignores_missing);
         continue_command(RunningPodDelete {
             grace_period: self.grace_period,
             to_await: if self.waits { pods.clone() } else { Vec::new() },
             to_delete: pods.into(),
             request_id: None,
-            poll_schedule: PollSchedule::new(context.actor_context.now(), WATCH_POLL, self.timeout),
-            not_found_error: missing,
+            poll_schedule: PollSchedule::new(context.turn.now(), WATCH_POLL, self.timeout),
+            not_found_error,
         })
     }
 }
@@ -94,8 +94,8 @@ impl RunningCommand for RunningPodDelete {
         while let Some(&pod) = self.to_delete.front() {
             let order = *self
                 .request_id
-                .get_or_insert_with(|| context.actor_context.give(Command::Delete { pod, grace: self.grace_period }));
-            match context.actor_context.answer(order)? {
+                .get_or_insert_with(|| context.turn.give(Command::Delete { pod, grace: self.grace_period }));
+            match context.turn.answer(order)? {
                 Ok(()) | Err(ApiError::NotFound) => {}
                 Err(error) => return Some(Err(CommandError::from_api_error(error))),
             }
@@ -104,10 +104,10 @@ impl RunningCommand for RunningPodDelete {
             self.request_id = None;
             self.to_delete.pop_front();
         }
-        if let Some(missing) = self.not_found_error.take() {
-            return Some(Err(missing));
+        if let Some(not_found_error) = self.not_found_error.take() {
+            return Some(Err(not_found_error));
         }
-        let seen = context.actor_context.seen;
+        let seen = context.turn.seen;
         self.to_await.retain(|pod| seen.api.is_err() || seen.pod(*pod).is_some());
         let Some(&pod) = self.to_await.first() else { return Some(Ok(())) };
         let timed_out = format!("error: timed out waiting for the condition on pods/{}", context.pod_name(pod));

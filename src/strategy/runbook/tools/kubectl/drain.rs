@@ -113,7 +113,7 @@ impl RunningCordonOrDrain {
     fn patch_unschedulable(&mut self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> Option<()> {
         let (name, verb) = (context.node_name(node), if self.unschedulable { "cordon" } else { "uncordon" });
         let Some(order) = self.request_id else {
-            if context.actor_context.seen.node(node).is_some_and(|object| object.unschedulable == self.unschedulable) {
+            if context.turn.seen.node(node).is_some_and(|object| object.unschedulable == self.unschedulable) {
                 context.print(format!("node/{name} already {verb}ed"));
                 return Some(());
             }
@@ -123,10 +123,10 @@ impl RunningCordonOrDrain {
                 context.state.cordoned_by.insert(node, context.log_index);
             }
             let command = if self.unschedulable { Command::Cordon(node) } else { Command::Uncordon(node) };
-            self.request_id = Some(context.actor_context.give(command));
+            self.request_id = Some(context.turn.give(command));
             return None;
         };
-        match context.actor_context.answer(order)? {
+        match context.turn.answer(order)? {
             Ok(()) => context.print(format!("node/{name} {verb}ed")),
             Err(error) => context.print(format!("error: unable to {verb} node \"{name}\": {}", error.name())),
         }
@@ -154,14 +154,14 @@ impl NodeDrain {
     }
 
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
-        let drained = self.drain.step(context.actor_context);
+        let drained = self.drain.step(context.turn);
         let has_failed = drained.as_ref().is_some_and(|drained| !drained.errors.is_empty());
         if self.pods.is_none() && !has_failed {
             self.pods = Some(self.print_pods_to_evict(context));
         }
         self.print_progress(context);
         let Some(drained) = drained else {
-            self.drain.arm(context.actor_context);
+            self.drain.arm(context.turn);
             return None;
         };
         if has_failed {
@@ -173,7 +173,7 @@ impl NodeDrain {
 
     /// Prints `kubectl drain`'s warnings and the pods that it will evict, and returns those pods.
     fn print_pods_to_evict(&self, context: &mut CommandContext<'_, '_, '_>) -> Vec<PodId> {
-        let seen = context.actor_context.seen;
+        let seen = context.turn.seen;
         let on_node = seen.pods_on(self.node).iter().copied();
         for (applies, warning) in KUBECTL_DRAIN_WARNINGS {
             let pods = on_node.clone().filter(|pod| applies(&seen.spec.apps[context.workload_of(*pod)]));
@@ -194,38 +194,28 @@ impl NodeDrain {
             if !self.blocked.contains(&pod) {
                 self.blocked.push(pod);
                 let why = "Cannot evict pod as it would violate the pod's disruption budget.";
-                context.print(format!(
-                    "{} (will retry after {}): {why}",
-                    eviction_error_prefix(pod, context),
-                    self.settings.retry
-                ));
+                let prefix = eviction_error_prefix(pod, context);
+                context.print(format!("{prefix} (will retry after {}): {why}", self.settings.retry));
             }
         }
         let verb = if self.settings.past_budgets { "deleted" } else { "evicted" };
         let Some(pods) = &mut self.pods else { return };
-        for pod in pods.extract_if(.., |pod| context.actor_context.seen.pod(*pod).is_none()).collect_vec() {
+        for pod in pods.extract_if(.., |pod| context.turn.seen.pod(*pod).is_none()).collect_vec() {
             context.print(format!("pod/{} {verb}", context.pod_name(pod)));
         }
     }
 
     fn report_failure(&self, drained: &DrainResult, context: &mut CommandContext<'_, '_, '_>) -> CommandError {
         let name = context.node_name(self.node);
-        let same_filter = |one: &DrainError, next: &DrainError| {
-            one.filter_rejection_text_and_pod()
-                .zip(next.filter_rejection_text_and_pod())
-                .is_some_and(|(one, next)| one.0 == next.0)
-        };
-        let errors = drained
-            .errors
-            .chunk_by(same_filter)
-            .map(|errors| self.kubectl_error_message(errors, context))
-            .collect_vec();
+        let filter = |error: &DrainError| error.filter_rejection_text_and_pod().map(|(text, _)| text);
+        let groups = drained.errors.chunk_by(|one, next| filter(one).is_some() && filter(one) == filter(next));
+        let errors = groups.map(|errors| self.kubectl_error_message(errors, context)).collect_vec();
         context.print(format!(
             "error: unable to drain node \"{name}\" due to error: {}, continuing command...",
             errors.join(", ")
         ));
         CommandError {
-            summary: Some(drained.error_message(context.actor_context.seen)),
+            summary: Some(drained.error_message(context.turn.seen)),
             fix: drained.errors.first().and_then(suggested_fix).map(str::to_owned),
             drain: Some(Box::new(self.settings)),
             ..CommandError::new(format!("There are pending nodes to be drained:\n {name}\n{}", errors.join("\n")))
@@ -260,11 +250,8 @@ impl NodeDrain {
 
 /// Returns the prefix of kubectl's error message for a failed eviction of `pod`.
 fn eviction_error_prefix(pod: PodId, context: &CommandContext<'_, '_, '_>) -> String {
-    format!(
-        "error when evicting pods/\"{}\" -n \"{}\"",
-        context.pod_name(pod),
-        context.namespace_of(context.workload_of(pod))
-    )
+    let namespace = context.namespace_of(context.workload_of(pod));
+    format!("error when evicting pods/\"{}\" -n \"{namespace}\"", context.pod_name(pod))
 }
 
 fn suggested_fix(error: &DrainError) -> Option<&'static str> {

@@ -90,7 +90,7 @@ impl GetCommand {
     }
 
     fn table_rows(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<TableRow>, CommandError> {
-        let (selection, spec) = (&self.selection, context.actor_context.seen.spec);
+        let (selection, spec) = (&self.selection, context.turn.seen.spec);
         Ok(match selection.resource {
             ResourceKind::Node => {
                 selection.nodes(context)?.into_iter().filter_map(|node| node_row(node, context)).collect_vec()
@@ -119,7 +119,7 @@ impl GetCommand {
 
 /// The time since `created`, rounded down as kubectl does. Objects from before the run are as old as the run.
 fn format_age(created: Time, context: &CommandContext<'_, '_, '_>) -> String {
-    let seconds = context.actor_context.now().since(created).as_secs_f64() as u64;
+    let seconds = context.turn.now().since(created).as_secs_f64() as u64;
     match (seconds / 60, seconds % 60) {
         (0..2, _) => format!("{seconds}s"),
         (minutes @ 2..10, rest @ 1..) => format!("{minutes}m{rest}s"),
@@ -130,20 +130,17 @@ fn format_age(created: Time, context: &CommandContext<'_, '_, '_>) -> String {
 
 /// When a node joined the cluster. For a replacement node, that is approximated by its last boot.
 fn node_join_time(node: NodeId, context: &CommandContext<'_, '_, '_>) -> Time {
-    let seen = context.actor_context.seen;
+    let seen = context.turn.seen;
     let initial = seen.spec.pools.iter().map(|pool| pool.count).sum::<u32>() + seen.spec.control_plane.replicas;
     seen.node(node).filter(|_| node.0 >= initial).map_or(Time::ZERO, |object| object.registered)
 }
 
 fn node_row(node: NodeId, context: &CommandContext<'_, '_, '_>) -> Option<TableRow> {
-    let object = context.actor_context.seen.node(node)?;
+    let object = context.turn.seen.node(node)?;
     let ready = if object.ready == NodeReady::True { "Ready" } else { "NotReady" };
     let status = format!("{ready}{}", if object.unschedulable { ",SchedulingDisabled" } else { "" });
-    let roles = if context.actor_context.seen.instance(node).master.is_some() {
-        "control-plane"
-    } else {
-        EMPTY_CELL_PLACEHOLDER
-    };
+    let roles =
+        if context.turn.seen.instance(node).master.is_some() { "control-plane" } else { EMPTY_CELL_PLACEHOLDER };
     let cells = vec![
         status,
         roles.to_owned(),
@@ -158,7 +155,7 @@ fn format_ready_column(is_ready: bool) -> String {
 }
 
 fn pod_row(pod: PodId, context: &CommandContext<'_, '_, '_>) -> TableRow {
-    let object = context.actor_context.seen.store().pods().now(pod);
+    let object = context.turn.seen.store().pods().now(pod);
     let status = match object.phase {
         _ if object.deleting.is_some() => "Terminating",
         Phase::Pending if object.node.is_none() => "Pending",
@@ -173,7 +170,7 @@ fn pod_row(pod: PodId, context: &CommandContext<'_, '_, '_>) -> TableRow {
 }
 
 fn static_pod_rows(context: &CommandContext<'_, '_, '_>) -> Vec<TableRow> {
-    let seen = context.actor_context.seen;
+    let seen = context.turn.seen;
     let mut rows = Vec::new();
     for (node, master) in control_plane_nodes(seen).filter(|(node, _)| seen.node(*node).is_some()) {
         for process in ControlPlaneProcess::ALL {
@@ -196,7 +193,7 @@ fn static_pod_rows(context: &CommandContext<'_, '_, '_>) -> Vec<TableRow> {
 }
 
 fn workload_row(app: AppId, context: &CommandContext<'_, '_, '_>) -> TableRow {
-    let seen = context.actor_context.seen;
+    let seen = context.turn.seen;
     let RolloutCounts { updated, ready, available, .. } = RolloutCounts::count_pods_of(app, seen);
     let wanted = seen.pods_wanted(app);
     let cells = match seen.spec.apps[app].is_daemon() {
@@ -207,14 +204,11 @@ fn workload_row(app: AppId, context: &CommandContext<'_, '_, '_>) -> TableRow {
 }
 
 fn pdb_namespace<'c>(index: usize, context: &CommandContext<'c, '_, '_>) -> &'c str {
-    context.actor_context.seen.spec.budgets[index]
-        .apps
-        .first()
-        .map_or(DEFAULT_NAMESPACE, |app| context.namespace_of(*app))
+    context.turn.seen.spec.budgets[index].apps.first().map_or(DEFAULT_NAMESPACE, |app| context.namespace_of(*app))
 }
 
 fn pdb_row(index: usize, context: &CommandContext<'_, '_, '_>) -> TableRow {
-    let (seen, unset) = (context.actor_context.seen, "N/A".to_owned());
+    let (seen, unset) = (context.turn.seen, "N/A".to_owned());
     let allowed = seen.store().budgets().now(BudgetId::from_index(index)).allowed.to_string();
     let cells = match seen.spec.budgets[index].rule {
         PdbRule::MinAvailable(least) => vec![least.to_string(), unset, allowed],

@@ -40,7 +40,7 @@ impl KubectlCommand {
         context.require_api_available()?;
         match self {
             KubectlCommand::Version => {
-                context.print(format!("Server Version: v{}", oldest_api_server_version(context.actor_context.seen)));
+                context.print(format!("Server Version: v{}", oldest_api_server_version(context.turn.seen)));
                 Ok(None)
             }
             KubectlCommand::Get(command) => command.print(context).map(|()| None),

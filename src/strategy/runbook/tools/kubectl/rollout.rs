@@ -26,17 +26,14 @@ pub(crate) struct RolloutCommand {
 }
 
 pub(super) fn parse_rollout(arguments: &mut CommandArguments, namespace: String) -> Result<RolloutCommand, UsageError> {
-    let restarts = arguments.take_subcommand(&["restart", "status"])? == "restart";
-    let timeout = if restarts {
+    let is_restart = arguments.take_subcommand(&["restart", "status"])? == "restart";
+    let timeout = if is_restart {
         None
     } else {
         arguments.take_duration_flag(&["--timeout"])?.filter(|timeout| !timeout.is_zero())
     };
-    Ok(RolloutCommand {
-        selection: ObjectSelection::parse(arguments, namespace, &ResourceKind::WORKLOADS)?,
-        is_restart: restarts,
-        timeout,
-    })
+    let selection = ObjectSelection::parse(arguments, namespace, &ResourceKind::WORKLOADS)?;
+    Ok(RolloutCommand { selection, is_restart, timeout })
 }
 
 impl RolloutCommand {
@@ -45,8 +42,8 @@ impl RolloutCommand {
         if self.is_restart {
             return continue_command(RunningRolloutRestart { resource, apps, request_id: None });
         }
-        let watch = PollSchedule::new(context.actor_context.now(), WATCH_POLL, self.timeout);
-        continue_command(RunningRolloutStatus { resource, apps, poll_schedule: watch, last_printed: None })
+        let poll_schedule = PollSchedule::new(context.turn.now(), WATCH_POLL, self.timeout);
+        continue_command(RunningRolloutStatus { resource, apps, poll_schedule, last_printed: None })
     }
 }
 
@@ -61,9 +58,8 @@ struct RunningRolloutRestart {
 impl RunningCommand for RunningRolloutRestart {
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         while let Some(&app) = self.apps.front() {
-            let order =
-                *self.request_id.get_or_insert_with(|| context.actor_context.give(Command::RestartRollout(app)));
-            if let Err(error) = context.actor_context.answer(order)? {
+            let order = *self.request_id.get_or_insert_with(|| context.turn.give(Command::RestartRollout(app)));
+            if let Err(error) = context.turn.answer(order)? {
                 return Some(Err(CommandError::from_api_error(error)));
             }
             context.print(format!("{} restarted", self.resource.qualified_name(&context.workload_name(app))));
@@ -86,7 +82,7 @@ struct RunningRolloutStatus {
 
 impl RunningCommand for RunningRolloutStatus {
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
-        let seen = context.actor_context.seen;
+        let seen = context.turn.seen;
         while let Some(&app) = self.apps.front() {
             let object = format!("{} \"{}\"", self.resource.singular(), context.workload_name(app));
             let fail = |message: &str| Some(Err(CommandError::new(format!("error: {message}"))));
@@ -104,10 +100,8 @@ impl RunningCommand for RunningRolloutStatus {
                 }
                 Some(RolloutStatus::InProgress(wait)) => {
                     if self.last_printed.replace(wait) != Some(wait) {
-                        context.print(format!(
-                            "Waiting for {object} rollout to finish: {}...",
-                            rollout_progress_message(wait)
-                        ));
+                        let progress = rollout_progress_message(wait);
+                        context.print(format!("Waiting for {object} rollout to finish: {progress}..."));
                     }
                     WaitReason::Gate(wait.describe(&seen.spec.apps[app].name))
                 }
@@ -116,7 +110,7 @@ impl RunningCommand for RunningRolloutStatus {
             if !context.keep_waiting(self.poll_schedule, reason) {
                 return fail("timed out waiting for the condition");
             }
-            context.actor_context.until(RolloutCounts::count_pods_of(app, seen).next_available_at);
+            context.turn.until(RolloutCounts::count_pods_of(app, seen).next_available_at);
             return None;
         }
         Some(Ok(()))
@@ -125,12 +119,12 @@ impl RunningCommand for RunningRolloutStatus {
 
 fn rollout_progress_message(wait: RolloutWait) -> String {
     match wait {
-        RolloutWait::Updating { updated, desired: wanted } => {
-            format!("{updated} out of {wanted} new replicas have been updated")
+        RolloutWait::Updating { updated, desired } => {
+            format!("{updated} out of {desired} new replicas have been updated")
         }
         RolloutWait::OldPods(old) => format!("{old} old replicas are pending termination"),
-        RolloutWait::Starting { available, desired: wanted } => {
-            format!("{available} of {wanted} updated replicas are available")
+        RolloutWait::Starting { available, desired } => {
+            format!("{available} of {desired} updated replicas are available")
         }
     }
 }

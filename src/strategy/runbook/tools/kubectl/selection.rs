@@ -147,7 +147,7 @@ impl ObjectSelection {
 
     pub(super) fn nodes(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<NodeId>, CommandError> {
         if self.names.is_empty() {
-            Ok(kubectl_visible_nodes(context.actor_context.seen).collect_vec())
+            Ok(kubectl_visible_nodes(context.turn.seen).collect_vec())
         } else {
             find_nodes(&self.names, context)
         }
@@ -156,13 +156,7 @@ impl ObjectSelection {
     /// The workloads of any kind that are in the namespace and match the selector.
     fn matching_workloads(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<AppId>, CommandError> {
         let matches = |app: &AppId| self.workload.as_ref().is_none_or(|name| *name == context.workload_name(*app));
-        let apps = context
-            .actor_context
-            .seen
-            .spec
-            .apps
-            .ids()
-            .filter(|app| self.includes_namespace(context.namespace_of(*app)));
+        let apps = context.turn.seen.spec.apps.ids().filter(|app| self.includes_namespace(context.namespace_of(*app)));
         let apps = apps.filter(matches).collect_vec();
         match self.workload.as_ref().filter(|_| apps.is_empty()) {
             // The label selector might match pod labels that are not simulated, so fail instead of selecting nothing.
@@ -176,15 +170,13 @@ impl ObjectSelection {
 
     pub(super) fn workloads(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<AppId>, CommandError> {
         let mut apps = self.matching_workloads(context)?;
-        apps.retain(|app| {
-            ResourceKind::of_controller(&context.actor_context.seen.spec.apps[*app]) == Some(self.resource)
-        });
+        apps.retain(|app| ResourceKind::of_controller(&context.turn.seen.spec.apps[*app]) == Some(self.resource));
         self.filter_by_names(apps, |app, name| context.workload_name(app) == name)
     }
 
     /// Returns the selected pods. A name matches either a pod's kubectl name or its name in rollproof's reports.
     pub(super) fn pods(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<PodId>, CommandError> {
-        let seen = context.actor_context.seen;
+        let seen = context.turn.seen;
         let is_visible = |pod: &PodId| {
             seen.pod(*pod).is_some_and(|pod| pod.node.is_none_or(|node| is_listed_by_kubectl(node, seen)))
         };
@@ -205,7 +197,7 @@ impl ObjectSelection {
 
 pub(super) fn find_nodes(names: &[String], context: &CommandContext<'_, '_, '_>) -> Result<Vec<NodeId>, CommandError> {
     let find = |name: &String| {
-        let node = context.state.nodes.find(name).filter(|node| context.actor_context.seen.node(*node).is_some());
+        let node = context.state.nodes.find(name).filter(|node| context.turn.seen.node(*node).is_some());
         node.ok_or_else(|| ResourceKind::Node.not_found_error(name))
     };
     names.iter().map(find).collect()

@@ -75,8 +75,8 @@ impl WaitCommand {
         if objects.is_empty() && condition != WaitCondition::Deleted {
             return Err(CommandError::new("error: no matching resources found"));
         }
-        let watch = PollSchedule::new(context.actor_context.now(), WATCH_POLL, Some(self.timeout));
-        continue_command(RunningKubectlWait { resource: selection.resource, objects, condition, poll_schedule: watch })
+        let poll_schedule = PollSchedule::new(context.turn.now(), WATCH_POLL, Some(self.timeout));
+        continue_command(RunningKubectlWait { resource: selection.resource, objects, condition, poll_schedule })
     }
 }
 
@@ -101,12 +101,8 @@ impl KubectlWaitObject {
         Some(match self {
             KubectlWaitObject::Node(node) => condition == WaitCondition::Ready(cluster_view.node(node)?.ready),
             KubectlWaitObject::Pod(pod) => {
-                condition
-                    == WaitCondition::Ready(if cluster_view.pod(pod)?.ready {
-                        NodeReady::True
-                    } else {
-                        NodeReady::False
-                    })
+                let ready = if cluster_view.pod(pod)?.ready { NodeReady::True } else { NodeReady::False };
+                condition == WaitCondition::Ready(ready)
             }
             KubectlWaitObject::Deployment(app) => {
                 let (rollout, wanted) = (&cluster_view.spec.apps[app].rollout, cluster_view.pods_wanted(app));
@@ -132,7 +128,7 @@ struct RunningKubectlWait {
 
 impl RunningCommand for RunningKubectlWait {
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
-        let seen = context.actor_context.seen;
+        let seen = context.turn.seen;
         while let Some(&object) = self.objects.front() {
             let name = object.name(context);
             match if seen.api.is_ok() { object.meets_condition(self.condition, seen) } else { Some(false) } {
@@ -142,16 +138,13 @@ impl RunningCommand for RunningKubectlWait {
                 None | Some(true) => context.print(format!("{} condition met", self.resource.qualified_name(&name))),
                 Some(false) => {
                     let why = format!("timed out waiting for the condition on {}s/{name}", self.resource.singular());
-                    if !context.keep_waiting(
-                        self.poll_schedule,
-                        WaitReason::Gate(format!("{name} does not meet the condition")),
-                    ) {
-                        return Some(Err(
-                            CommandError::new(format!("error: {why}")).with_fix("wait with a longer --timeout")
-                        ));
+                    let reason = WaitReason::Gate(format!("{name} does not meet the condition"));
+                    if !context.keep_waiting(self.poll_schedule, reason) {
+                        let error = CommandError::new(format!("error: {why}"));
+                        return Some(Err(error.with_fix("wait with a longer --timeout")));
                     }
                     if let KubectlWaitObject::Deployment(app) = object {
-                        context.actor_context.until(RolloutCounts::count_pods_of(app, seen).next_available_at);
+                        context.turn.until(RolloutCounts::count_pods_of(app, seen).next_available_at);
                     }
                     return None;
                 }
