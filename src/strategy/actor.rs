@@ -14,26 +14,26 @@ use crate::world::messages::reported::ReportedState;
 
 /// An upgrade tool, operator or controller that acts on the cluster from outside. Its state must be cloneable.
 ///
-/// You can implement your own. This example drains and reboots the workers one at a time. [`ActorTurn`] assigns IDs to its
-/// commands and collects its wake-up conditions, and [`Drain`] drains as kubectl does:
+/// You can implement your own. This example drains and reboots the workers one at a time. [`ActorTurn`] assigns IDs to
+/// its commands and collects its wake-up conditions, and [`Drain`] drains as kubectl does:
 ///
 /// ```
 /// use rollproof::api::{App, Pool};
 /// use rollproof::base::{Span, Time};
-/// use rollproof::config::Entry;
+/// use rollproof::config::CatalogEntry;
 /// use rollproof::scenario::Scenario;
 /// use rollproof::sim::outcome::{UpgradeResult, Verdict};
 /// use rollproof::strategy::drain::{Drain, DrainSettings};
-/// use rollproof::strategy::turn::{OrderNumbers, Turn};
-/// use rollproof::strategy::{Actor, Orders, Poll, StrategyEntry, Target, Wait};
-/// use rollproof::world::command::{Answer, Command};
-/// use rollproof::world::fact::{StepPhase, Unit};
+/// use rollproof::strategy::turn::{ActorTurn, CommandIds};
+/// use rollproof::strategy::{Actor, Orders, Poll, StrategyEntry, TargetVersionUse, Wakeups};
+/// use rollproof::world::command::{Command, CommandResponse};
+/// use rollproof::world::fact::{StepPhase, UpgradeUnit};
 /// use rollproof::world::ids::NodeId;
-/// use rollproof::world::reported::{Reported, Sight};
+/// use rollproof::world::reported::{ReportedState, WatchedState};
 /// use rollproof::world::store::NodeReady;
 ///
 /// static REBOOTS: StrategyEntry = StrategyEntry {
-///     entry: &Entry {
+///     entry: &CatalogEntry {
 ///         name: "team-reboots",
 ///         about: "Empties worker after worker and reboots it.",
 ///         details: "",
@@ -41,13 +41,13 @@ use crate::world::messages::reported::ReportedState;
 ///         sources: &["the team's runbook"],
 ///     },
 ///     build: |_| Box::new(Reboots::default()),
-///     target: Target::Ignored,
+///     target: TargetVersionUse::Ignored,
 ///     hides_etcd: false,
 /// };
 ///
 /// #[derive(Clone, Debug, Default)]
 /// struct Reboots {
-///     numbers: OrderNumbers,
+///     numbers: CommandIds,
 ///     done: Vec<NodeId>,
 ///     at: Option<(NodeId, Step)>,
 /// }
@@ -59,9 +59,9 @@ use crate::world::messages::reported::ReportedState;
 /// }
 ///
 /// impl Actor for Reboots {
-///     fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
+///     fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
 ///         let mut numbers = self.numbers;
-///         let mut turn = Turn::new(seen, answers, orders, &mut numbers);
+///         let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
 ///         while self.step(&mut turn) {}
 ///         let wait = turn.wait;
 ///         self.numbers = numbers;
@@ -74,7 +74,7 @@ use crate::world::messages::reported::ReportedState;
 ///
 /// impl Reboots {
 ///     /// Advances by one step and returns whether it made progress.
-///     fn step(&mut self, turn: &mut Turn<'_, '_>) -> bool {
+///     fn step(&mut self, turn: &mut ActorTurn<'_, '_>) -> bool {
 ///         let Some((node, step)) = &mut self.at else { return self.begin_next(turn) };
 ///         let node = *node;
 ///         match step {
@@ -87,8 +87,8 @@ use crate::world::messages::reported::ReportedState;
 ///                     turn.orders.ended = Some(Err(why));
 ///                     return false;
 ///                 }
-///                 turn.end(Unit::Node(node), StepPhase::Draining);
-///                 turn.begin(Unit::Node(node), StepPhase::Transition);
+///                 turn.end(UpgradeUnit::Node(node), StepPhase::Draining);
+///                 turn.begin(UpgradeUnit::Node(node), StepPhase::Transition);
 ///                 turn.give(Command::Reboot(node));
 ///                 self.at = Some((node, Step::Rebooting { since: turn.now() }));
 ///             }
@@ -98,11 +98,11 @@ use crate::world::messages::reported::ReportedState;
 ///                 let ready = turn.seen.node(node).is_some_and(|node| node.ready == NodeReady::True);
 ///                 if turn.now() < looks.phase || !looks.ticks_at(turn.now()) || !ready {
 ///                     turn.until(looks.after(turn.now()));
-///                     turn.poll(looks, Sight::Machines);
+///                     turn.poll(looks, WatchedState::Machines);
 ///                     return false;
 ///                 }
 ///                 turn.give(Command::Uncordon(node));
-///                 turn.end(Unit::Node(node), StepPhase::Transition);
+///                 turn.end(UpgradeUnit::Node(node), StepPhase::Transition);
 ///                 self.done.push(node);
 ///                 self.at = None;
 ///             }
@@ -110,11 +110,11 @@ use crate::world::messages::reported::ReportedState;
 ///         true
 ///     }
 ///
-///     fn begin_next(&mut self, turn: &mut Turn<'_, '_>) -> bool {
+///     fn begin_next(&mut self, turn: &mut ActorTurn<'_, '_>) -> bool {
 ///         let mut workers = turn.seen.instances().filter(|(_, machine)| machine.running && machine.pool.is_some());
 ///         match workers.find(|(node, _)| !self.done.contains(node)) {
 ///             Some((node, _)) => {
-///                 turn.begin(Unit::Node(node), StepPhase::Draining);
+///                 turn.begin(UpgradeUnit::Node(node), StepPhase::Draining);
 ///                 self.at = Some((node, Step::Draining(Drain::cordon_first(node, DrainSettings::new()))));
 ///                 true
 ///             }
@@ -141,7 +141,7 @@ use crate::world::messages::reported::ReportedState;
 /// A plan built from the steps in [`machinery`](super::machinery) needs no custom actor:
 /// [`StrategyEntry`](super::StrategyEntry) has an example.
 ///
-/// [`ActorTurn`]: super::turn::Turn
+/// [`ActorTurn`]: super::turn::ActorTurn
 /// [`Drain`]: super::drain::Drain
 pub trait Actor: Debug + Send + Sync {
     /// Reads the cluster state and issues commands. Called at the start, whenever a wake-up condition from the previous
@@ -167,6 +167,7 @@ pub trait Actor: Debug + Send + Sync {
     }
 
     /// Returns the runbook's execution state if this actor executes a runbook, and `None` otherwise.
+    // This released signature is the only reason why `actor` imports `runbook`, which in turn imports `actor`.
     #[doc(hidden)]
     fn as_runbook(&self) -> Option<&RunbookRun> {
         None

@@ -12,7 +12,7 @@ pub(super) struct ActorSequence {
     pub(super) actor: Box<dyn Actor>,
     /// Offset added to the current upgrade tool's command IDs. Lower IDs belong to the tools that ran before it.
     command_id_offset: u32,
-    /// The lowest command ID above all those that the upgrade tools have used so far.
+    /// One more than the highest command ID that any upgrade tool in the sequence has used.
     next_command_id: u32,
 }
 

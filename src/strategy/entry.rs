@@ -15,22 +15,22 @@ pub use self::TargetVersionUse as Target;
 /// ```
 /// use rollproof::api::{App, Pool};
 /// use rollproof::base::Span;
-/// use rollproof::config::{Entry, Kind, Setting};
+/// use rollproof::config::{CatalogEntry, Setting, SettingKind};
 /// use rollproof::scenario::Scenario;
 /// use rollproof::sim::outcome::UpgradeResult;
 /// use rollproof::strategy::machinery::parts::{drain_within, node_ready, replaced_masters};
-/// use rollproof::strategy::machinery::{Amount, Groups, Plan, Run, Stage, Step, Transition};
-/// use rollproof::strategy::{StrategyEntry, Target};
+/// use rollproof::strategy::machinery::{Amount, Groups, Plan, PlanExecutor, Stage, Step, Transition};
+/// use rollproof::strategy::{StrategyEntry, TargetVersionUse};
 ///
 /// static TWO_BY_TWO: StrategyEntry = StrategyEntry {
-///     entry: &Entry {
+///     entry: &CatalogEntry {
 ///         name: "two-by-two",
 ///         about: "Masters one after another, then two workers at a time.",
 ///         details: "",
 ///         settings: &[Setting {
 ///             key: "drain_timeout",
 ///             about: "How long a drain may take.",
-///             kind: Kind::Duration { min: Span::secs(1), max: Span::mins(60) },
+///             kind: SettingKind::Duration { min: Span::secs(1), max: Span::mins(60) },
 ///             default: "\"5m\"",
 ///             unit: "",
 ///             source: "the team's runbook",
@@ -46,9 +46,9 @@ pub use self::TargetVersionUse as Target;
 ///         ];
 ///         let workers = Stage::of("workers", Groups::Workers, steps).at_once(Amount::count(2));
 ///         let stages = vec![replaced_masters(Amount::count(1)), workers];
-///         Box::new(Run::new(Plan::of(Span::mins(1), stages)))
+///         Box::new(PlanExecutor::new(Plan::of(Span::mins(1), stages)))
 ///     },
-///     target: Target::Needed,
+///     target: TargetVersionUse::Needed,
 ///     hides_etcd: false,
 /// };
 ///
@@ -79,7 +79,8 @@ pub struct StrategyEntry {
 pub enum TargetVersionUse {
     /// Upgrades the cluster to the target version, and has nothing to do if the cluster is already there.
     Needed,
-    /// The strategy upgrades to the target version, but is also useful when the version does not change.
+    /// Upgrades the cluster to the target version. If the cluster is already there, the strategy still has work to do,
+    /// such as restarting nodes.
     Welcome,
     /// The strategy does not change the Kubernetes version.
     Ignored,

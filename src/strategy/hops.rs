@@ -27,8 +27,9 @@ pub fn check_upgrade_path(from: Version, hops: &[Version]) -> Result<(), Version
     starts.zip(hops).try_for_each(|(from, to)| plan_check(from, *to))
 }
 
-/// Returns the control-plane and worker versions to reach at each upgrade step. With `jump`, workers stay at their
-/// version until the following step would violate the kubelet skew limit, and then catch up with the control plane.
+/// Returns the control-plane and worker versions to reach at each step of an upgrade from `from` through `hops`. If
+/// `jump` is true, workers skip versions: they are upgraded only when the next step would violate the version skew
+/// policy, and at the end.
 pub fn goals(from: Version, hops: &[Version], jump: bool) -> Vec<TargetVersions> {
     version_steps_within_skew(from, hops, jump.then_some(SkewPolicy::Kubernetes))
 }
@@ -66,7 +67,7 @@ pub struct MultiVersionUpgrade {
 }
 
 impl MultiVersionUpgrade {
-    /// Wraps the upgrade tool `actor` so that it runs once for each of `goals`.
+    /// Wraps the upgrade tool `actor` so that it runs once for each set of target versions in `goals`, in order.
     pub fn new(actor: Box<dyn Actor>, goals: Vec<TargetVersions>) -> MultiVersionUpgrade {
         MultiVersionUpgrade {
             goals,
@@ -131,8 +132,8 @@ mod tests {
         assert_eq!(each_minor(parse_version("1.14.10"), parse_version("1.15.7")), [parse_version("1.15.7")]);
     }
 
-    // Kubernetes documentation, "Version Skew Policy": kubelets may lag by two minor versions, or three from kubelet
-    // 1.25 on.
+    // Source: Kubernetes documentation, "Version Skew Policy": kubelets may lag by two minor versions, or three from
+    // kubelet 1.25 on.
     #[test]
     fn workers_that_skip_versions_are_upgraded_before_exceeding_the_skew_limit() {
         assert_eq!(worker_version_sequence("1.14.10", "1.17.4", false), ["1.15.12", "1.16.15", "1.17.4"]);

@@ -6,7 +6,7 @@ pub(crate) enum ManagedProvider {
     Eks,
     Gke,
     Aks,
-    /// A managed Kubernetes service that the scenario does not name.
+    /// The scenario says that the control plane is managed, but not by which service.
     Other,
 }
 

@@ -12,7 +12,7 @@ pub struct Orders {
     pub commands: Vec<(u32, Command)>,
     /// Upgrade phases entered (`true`) and left (`false`), in order.
     pub phases: Vec<(UpgradeUnit, StepPhase, bool)>,
-    /// Rollout stages that workloads have reached, each with the percentage of requests sent to the new version.
+    /// Progress of workload rollouts: the workload, its new rollout stage and the new version's percentage of requests.
     pub rollouts: Vec<(AppId, RolloutStage, u32)>,
     /// Why the upgrade tool or controller is waiting, for reports. Replaces the reasons from the previous call.
     pub blocked: Vec<WaitReason>,

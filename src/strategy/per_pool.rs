@@ -1,7 +1,8 @@
-//! Node pools with their own rolling settings or their own upgrade tool.
+//! Node pools with their own rolling update settings or their own upgrade tool.
 //!
-//! The cluster's strategy always upgrades the control plane. In a strategy that is a [`PlanExecutor`], a pool replaces the last
-//! stage with that of its own tool. kOps has its own state machine, so its pools can differ only in their settings.
+//! The cluster's strategy always upgrades the control plane. The last stage of an upgrade plan upgrades the workers, so
+//! a pool with its own tool uses the last stage of that tool's plan. kOps has no plan, so its pools can differ only in
+//! their settings.
 
 use super::machinery::PlanExecutor;
 use super::providers::{
@@ -18,7 +19,7 @@ use crate::world::ids::PoolId;
 #[derive(Debug)]
 pub(crate) struct PerPoolUpgradeTool {
     pub(crate) strategy: &'static StrategyEntry,
-    /// The settings that may differ between pools. The others apply to the whole cluster.
+    /// The keys of the settings that a node pool may override. All other settings apply to the whole cluster.
     pub(crate) per_pool_setting_keys: &'static [&'static str],
     family: CompatibleToolFamily,
     implementation: UpgradeToolImplementation,
@@ -30,9 +31,9 @@ enum CompatibleToolFamily {
     Eks,
     Gke,
     Aks,
-    /// Karpenter, which can also be combined with tools from other families.
+    /// Karpenter, which can upgrade a node pool next to any tool that is an upgrade plan.
     Karpenter,
-    /// A tool that can share a cluster only with Karpenter.
+    /// An upgrade tool whose node pools can be mixed only with Karpenter node pools.
     Standalone,
 }
 
@@ -212,7 +213,7 @@ impl PerPoolUpgradeTool {
         self.strategy.entry.name
     }
 
-    /// Whether `other` can upgrade a node pool of a cluster that has this strategy.
+    /// Whether a cluster that this tool upgrades may have a node pool that the tool `other` upgrades.
     pub(crate) fn can_combine_with(&self, other: &PerPoolUpgradeTool) -> bool {
         let is_related = other.family == CompatibleToolFamily::Karpenter
             || other.family == self.family && self.family != CompatibleToolFamily::Standalone;
@@ -220,8 +221,8 @@ impl PerPoolUpgradeTool {
             || is_related && matches!(self.implementation, UpgradeToolImplementation::StagedPlan(_))
     }
 
-    /// Builds this strategy's upgrade tool with per-pool overrides. The strategy must
-    /// [accept](PerPoolUpgradeTool::can_combine_with) the tool of each of `pools`.
+    /// Builds the upgrade tool of a cluster in which `pools` have their own settings or tool. The tool of each pool
+    /// must be [compatible](PerPoolUpgradeTool::can_combine_with) with this one.
     pub(crate) fn build_actor(&self, values: &SettingValues, pools: &[PoolStrategy]) -> Box<dyn Actor> {
         match self.implementation {
             UpgradeToolImplementation::Kops(release) => {

@@ -60,8 +60,8 @@ pub(crate) const DELETE_EMPTYDIR_DATA_SETTING: Setting = Setting {
              nodes\", does not use this flag",
 };
 
-/// Returns the drain settings from the strategy's `kubectl drain` flags, or `None` if it does not run that command.
-/// Examples of `None` are tools that call the drain library and scripts that send evictions themselves.
+/// Returns the drain settings that result from a strategy's `kubectl drain` flags. Returns `None` if the strategy does
+/// not run that command, for example because it calls the drain library or sends evictions itself.
 pub fn kubectl_drain_settings(values: &SettingValues) -> Option<DrainSettings> {
     let has = |key| values.entry().settings.iter().any(|setting| setting.key == key);
     let by_script = has(DRAIN_METHOD_SETTING.key) && values.choice(DRAIN_METHOD_SETTING.key) == "requests";
@@ -87,7 +87,7 @@ pub(crate) fn operator_drain_settings(values: &SettingValues) -> DrainSettings {
     }
 }
 
-/// The startup delay of a shell command. Holds the time of its first request while the command is starting.
+/// Tracks the startup delay of a shell command. Holds the time at which the delay ends, or `None` between commands.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct CommandStartupDelay(Option<Time>);
 
@@ -104,7 +104,7 @@ impl CommandStartupDelay {
         has_elapsed
     }
 
-    /// Registers a wake-up for the end of the startup delay. Returns whether a command is starting.
+    /// If a shell command is still starting, sets a timer for the end of its startup delay and returns true.
     pub(crate) fn register_wakeup(self, turn: &mut ActorTurn<'_, '_>) -> bool {
         if let Some(at) = self.0 {
             turn.pause_until(at);

@@ -18,8 +18,7 @@ pub use self::{ActorTurn as Turn, CommandIds as OrderNumbers};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CommandIds {
     next_id: u32,
-    /// Number of shell commands run so far. Counted separately because it indexes the random samples of their startup
-    /// times.
+    /// Number of shell commands run so far, so that each draws a new random startup delay.
     shell_commands_run: u64,
 }
 
@@ -27,9 +26,9 @@ pub struct CommandIds {
 pub struct ActorTurn<'a, 'r> {
     /// The cluster state as reported by the API server and the cloud provider.
     pub seen: &'a ReportedState<'r>,
-    /// The commands and reports that the upgrade tool or controller has produced so far in this call.
+    /// The commands and progress reports that the upgrade tool has output so far in this call to `Actor::act`.
     pub orders: &'a mut Orders,
-    /// The wake-up conditions collected so far in this call.
+    /// The timers and polls that the upgrade tool has registered so far in this call to `Actor::act`.
     pub wait: Wakeups,
     command_results: &'a [CommandResponse],
     command_ids: &'a mut CommandIds,
@@ -61,13 +60,14 @@ impl<'a, 'r> ActorTurn<'a, 'r> {
         self.orders.give(number, command);
         number
     }
-    /// Samples the startup delay of the operator's next shell command from `time`.
+    /// Draws the startup delay of the operator's next shell command from the distribution `time`.
     pub fn command_time(&mut self, time: Dist) -> Span {
         let ordinal = self.command_ids.shell_commands_run;
         self.command_ids.shell_commands_run += 1;
         time.sample(&mut self.seen.draw(Purpose::CommandTime, Name::new("shell"), ordinal))
     }
-    /// Returns the response to the command with ID `order`, if it arrived in this call.
+    /// Returns the response to the command with ID `order` if `Actor::act` was just called with it, and `None`
+    /// otherwise.
     pub fn answer(&self, order: u32) -> Option<Result<(), ApiError>> {
         self.command_results.iter().find(|answer| answer.order == order).map(|answer| answer.result)
     }
@@ -84,15 +84,15 @@ impl<'a, 'r> ActorTurn<'a, 'r> {
             None
         }
     }
-    /// Runs `says` and returns the wake-up conditions and reasons for waiting that it registers. The returned `SubtaskWakeups`
-    /// describes one subtask, such as a drain. Anything registered before this call is unchanged.
+    /// Calls `says`, and returns the timers, polls and reasons for waiting that it registers instead of keeping them.
+    /// Use it to cache those of one task, such as a node drain. Anything registered earlier is unchanged.
     pub fn apart(&mut self, says: impl FnOnce(&mut Self)) -> SubtaskWakeups {
         let (wait, blocked) = (std::mem::take(&mut self.wait), std::mem::take(&mut self.orders.blocked));
         says(self);
         let wait = std::mem::replace(&mut self.wait, wait);
         SubtaskWakeups::new(wait, std::mem::replace(&mut self.orders.blocked, blocked))
     }
-    /// Runs `action` with `goal` in place of the upgrade's target versions.
+    /// Runs `action` as if the upgrade's target Kubernetes versions were `goal`.
     pub(super) fn with_upgrade_goal<R>(
         &mut self,
         goal: TargetVersions,
@@ -110,8 +110,8 @@ impl<'a, 'r> ActorTurn<'a, 'r> {
         self.wait = turn.wait;
         result
     }
-    /// Registers a subtask's (such as a drain's) cached wake-up conditions and reasons for waiting. The caller must
-    /// ensure that none of the conditions has been met yet.
+    /// Registers the cached timer, polls and reasons for waiting of one task, such as a node drain. The cache must be
+    /// current: nothing that would wake the task may have happened since it was built.
     #[inline]
     pub fn part(&mut self, part: &SubtaskWakeups) {
         self.until(part.alarm().unwrap_or(Time::NEVER));
@@ -124,7 +124,8 @@ impl<'a, 'r> ActorTurn<'a, 'r> {
     pub fn remark(&mut self, text: String) {
         self.orders.remarks.push(text);
     }
-    /// Records that a node, a node group or the cluster enters an upgrade phase.
+    /// Records in the report's timeline that a node, a node group or the cluster enters an upgrade phase, such as
+    /// draining.
     pub fn begin(&mut self, unit: UpgradeUnit, phase: StepPhase) {
         self.orders.begin(unit, phase);
     }
@@ -132,7 +133,8 @@ impl<'a, 'r> ActorTurn<'a, 'r> {
     pub fn end(&mut self, unit: UpgradeUnit, phase: StepPhase) {
         self.orders.end(unit, phase);
     }
-    /// Records that `unit` (such as a node) leaves upgrade phase `current` and enters `next`, even if they are equal.
+    /// Ends the upgrade phase `current` of `unit` (such as a node) in the report's timeline, and begins the phase
+    /// `next`. If both are the same phase, it ends and begins again.
     pub(crate) fn change_phase(&mut self, unit: UpgradeUnit, current: &mut Option<StepPhase>, next: Option<StepPhase>) {
         if let Some(left) = std::mem::replace(current, next) {
             self.end(unit, left);
@@ -147,8 +149,8 @@ impl<'a, 'r> ActorTurn<'a, 'r> {
             self.wait.alarm = Some(self.wait.alarm.map_or(at, |alarm| alarm.min(at)));
         }
     }
-    /// Wakes the upgrade tool or controller at the first poll time of `poll` after a change to the cluster state that
-    /// `sight` selects.
+    /// Wakes the upgrade tool or controller when the cluster state `sight` changes: not at once, but at the next poll
+    /// time of `poll`.
     pub fn poll(&mut self, poll: Poll, sight: WatchedState) {
         self.wait.polls.push((poll, sight));
     }

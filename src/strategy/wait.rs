@@ -12,7 +12,7 @@ const SIMULATED_CLOCK_RESOLUTION: Span = Span::nanos(1);
 /// The schedule of a polling loop. Each scheduled poll time is called a tick.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Poll {
-    /// Time of the first poll. Polls occur at `phase + k * period`.
+    /// Time of the first poll. Later polls follow every `period`.
     pub phase: Time,
     /// Interval between polls.
     pub period: Span,
@@ -27,14 +27,13 @@ pub struct Wakeups {
     /// The upgrade tool's or controller's polling loops, each with the cluster state that it watches. The tool is
     /// called only at the first poll after that state changes, because other polls would see nothing new.
     pub polls: Vec<(Poll, WatchedState)>,
-    /// Cached wake-up conditions of the upgrade tool's subtasks, such as drains. None of the conditions has been met
-    /// since the tool's previous call.
+    /// The cached timers and polls of the upgrade tool's concurrent tasks, such as node drains. None of them has fired
+    /// since the tool was last called.
     pub parts: Vec<SubtaskWakeups>,
 }
 
 impl Wakeups {
-    /// Creates wake-up conditions under which an upgrade tool is called again only when one of its commands is
-    /// answered.
+    /// Creates wake-up conditions without a timer or a poll: only the response to a command wakes the upgrade tool.
     pub fn for_answers() -> Wakeups {
         Wakeups::default()
     }
@@ -55,7 +54,7 @@ impl Wakeups {
         self.polls.iter().any(|(_, sight)| *sight == WatchedState::Anything)
             || self.parts.iter().any(SubtaskWakeups::looks_at_anything)
     }
-    /// Returns the earliest poll time at or after `from` of any polling loop that watches one of the cluster `changes`.
+    /// Returns when the cluster `changes` wake this task: the first poll at or after `from` that sees one of them.
     pub fn tick(&self, changes: &VisibleChanges, from: Time) -> Option<Time> {
         let own = self.polls.iter().filter(|(_, sight)| changes.concern(*sight)).map(|(poll, _)| poll.from(from));
         let parts = self
@@ -88,7 +87,7 @@ pub enum WaitReason {
     },
     /// A health check is failing, for the given reason.
     Gate(String),
-    /// An annotation protects a pod or node from the upgrade tool; the text names both.
+    /// An annotation, such as `karpenter.sh/do-not-disrupt`, protects a pod or node. Holds the message for reports.
     Annotation(String),
     /// The API server is not responding.
     ApiSilent,
@@ -99,7 +98,7 @@ pub enum WaitReason {
         /// When the maintenance window next opens.
         opens: Time,
     },
-    /// All of one subtask's reasons for waiting, for example those of a node drain.
+    /// All the reasons why one task of the upgrade tool, such as a node drain, is waiting.
     Several(SubtaskWakeups),
 }
 
@@ -132,13 +131,13 @@ impl Poll {
     }
 }
 
-/// The wake-up conditions of one subtask of an upgrade tool or controller, such as one of many concurrent drains.
-/// Clones share the data.
+/// The timers, polls and reasons for waiting of one task of an upgrade tool, such as one of many concurrent node
+/// drains. Clones share the data.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SubtaskWakeups(Arc<WakeupSet>);
 
-/// Wake-up conditions and reasons for waiting of one subtask of an upgrade tool, such as a drain. Polls are grouped by
-/// what they watch, to test quickly whether a change affects them.
+/// The timers, polls and reasons for waiting of one task of an upgrade tool, such as a node drain. Polls are grouped by
+/// what they watch, to test quickly whether a cluster change affects them.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct WakeupSet {
     wake_at: Option<Time>,
@@ -146,7 +145,7 @@ pub(super) struct WakeupSet {
     pod_deletion_polls: Vec<(PodId, Poll)>,
     /// Bloom-style filter over the pods in `pod_deletion_polls`. It quickly rules out most deletions of other pods.
     pod_bloom_filter: [u64; POD_BLOOM_FILTER_U64_WORDS],
-    /// The polling loops that wait for anything other than a pod's deletion, without duplicates.
+    /// The polls that watch instances, the control plane or the whole cluster, rather than one pod. Has no duplicates.
     other_polls: Vec<(Poll, WatchedState)>,
     wait_reasons: Vec<WaitReason>,
 }
@@ -161,7 +160,6 @@ fn pod_bloom_filter_word_and_mask(pod: PodId) -> (usize, u64) {
 }
 
 impl WakeupSet {
-    /// Creates an empty set of wake-up conditions with capacity for `pod_count` pods.
     pub(super) fn with_capacity(pod_count: usize) -> WakeupSet {
         WakeupSet {
             pod_deletion_polls: Vec::with_capacity(pod_count),
@@ -178,8 +176,7 @@ impl WakeupSet {
         }
     }
 
-    /// Wakes the upgrade tool or controller at the first poll time of `poll` after a change to the cluster state that
-    /// `watched_changes` selects.
+    /// Wakes the upgrade tool when `watched_changes` changes: not at once, but at the next poll time of `poll`.
     #[inline(always)]
     pub(super) fn wake_on_change(&mut self, poll: Poll, watched_changes: WatchedState) {
         match watched_changes {
@@ -207,7 +204,7 @@ impl WakeupSet {
 }
 
 impl SubtaskWakeups {
-    /// Bundles the wake-up conditions and reasons for waiting of one subtask of an upgrade tool, such as a drain.
+    /// Bundles the timer and polls (`wait`) and the reasons for waiting (`blocked`) of one task, such as a node drain.
     pub fn new(wait: Wakeups, blocked: Vec<WaitReason>) -> SubtaskWakeups {
         let mut held = WakeupSet { wake_at: wait.alarm, wait_reasons: blocked, ..WakeupSet::default() };
         wait.looks().for_each(|(poll, sight)| held.wake_on_change(poll, sight));

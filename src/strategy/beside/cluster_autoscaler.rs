@@ -48,7 +48,7 @@ struct RequestedNode {
     pool: PoolId,
     slot: u32,
     requested_at: Time,
-    /// Number of instances launched before the scale-up request, and so the lowest index the new instance can have.
+    /// The new instance's node ID is at least this number, which is how many instances existed at the request.
     min_instance_index: usize,
 }
 
@@ -175,7 +175,7 @@ impl ClusterAutoscaler {
             };
             match cluster_view.node(node).filter(|_| machine.running) {
                 None if machine.running => snapshot.add_upcoming_node(pool, machine.zone, cluster_view),
-                // A recently registered node that is not Ready yet counts as upcoming capacity.
+                // Count a node that registered recently and is not Ready yet as schedulable, because it soon will be.
                 Some(object)
                     if object.ready == NodeReady::False && now < object.registered + self.max_node_provision_time =>
                 {
@@ -421,7 +421,6 @@ impl ClusterAutoscaler {
         }
     }
 
-    /// Whether so many nodes are not Ready that the autoscaler stops acting.
     fn is_cluster_unhealthy(cluster_view: &ReportedState<'_>) -> bool {
         let nodes =
             cluster_view.instances().filter_map(|(node, machine)| cluster_view.node(node).filter(|_| machine.running));

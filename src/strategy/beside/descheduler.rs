@@ -154,23 +154,26 @@ impl Descheduler {
             return;
         }
         high.dyn_sort_by_key(|(node, used)| (std::cmp::Reverse(*used), *node));
-        // CPU, memory and pod capacity that the underutilized nodes can still absorb, in thousandths of a node.
-        let mut free = [0_i64; 3];
+        // Sum the CPU, memory and pod capacity that the underutilized nodes can still absorb, in thousandths of a node.
+        let mut spare_capacity = [0_i64; 3];
         for node in &low {
-            for (free, share) in free.iter_mut().zip(shares(*node)) {
-                *free += (i64::from(self.overutilized_percent) - i64::from(share)) * 10;
+            for (spare_capacity, share) in spare_capacity.iter_mut().zip(shares(*node)) {
+                *spare_capacity += (i64::from(self.overutilized_percent) - i64::from(share)) * 10;
             }
         }
         for (node, _) in high {
             let mut used = shares(node).map(|share| i64::from(share) * 10);
             for pod in evictable_pods(node, victims, cluster_view) {
                 let over = used.iter().any(|share| *share > i64::from(self.overutilized_percent) * 10);
-                if !over || free.iter().any(|free| *free <= 0) {
+                if !over || spare_capacity.iter().any(|spare_capacity| *spare_capacity <= 0) {
                     break;
                 }
-                let asked = requested_node_share_permille(pod, node, cluster_view);
-                used.iter_mut().zip(asked).for_each(|(used, asked)| *used -= asked);
-                free.iter_mut().zip(asked).for_each(|(free, asked)| *free -= asked);
+                let requested = requested_node_share_permille(pod, node, cluster_view);
+                used.iter_mut().zip(requested).for_each(|(used, requested)| *used -= requested);
+                spare_capacity
+                    .iter_mut()
+                    .zip(requested)
+                    .for_each(|(spare_capacity, requested)| *spare_capacity -= requested);
                 victims.push(pod);
             }
         }
@@ -301,7 +304,7 @@ impl Actor for Descheduler {
                 turn.give(Command::Evict { pod, grace: None });
             }
         }
-        // Blocked evictions are not retried, so run the next descheduling cycle only after a cluster change.
+        // The descheduler does not retry blocked evictions, so skip its cycles until something in the cluster changes.
         turn.poll(ticks, WatchedState::Anything);
         if seen.now == Time::ZERO {
             turn.until(ticks.after(seen.now));

@@ -285,7 +285,6 @@ impl NodeRepairController {
         }
     }
 
-    /// Whether so many nodes in this node's group are unhealthy that repairs are suspended.
     fn too_many_unhealthy_to_repair(&self, node: NodeId, cluster_view: &ReportedState<'_>) -> bool {
         let pool = cluster_view.instance(node).pool;
         let group = self

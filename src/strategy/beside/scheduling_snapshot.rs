@@ -24,7 +24,6 @@ pub(super) struct NodeFreeCapacity {
     pods_per_workload: Vec<(AppId, u32)>,
 }
 
-/// A snapshot of all nodes and their pods, for simulated scheduling.
 #[derive(Clone, Debug)]
 pub(super) struct SchedulingSnapshot {
     pub(super) nodes: Vec<NodeFreeCapacity>,
@@ -135,7 +134,6 @@ impl SchedulingSnapshot {
         SchedulingSnapshot { nodes: rooms }
     }
 
-    /// Adds an empty upcoming node in the given pool and zone.
     pub(super) fn add_upcoming_node(&mut self, pool: PoolId, zone: ZoneId, cluster_view: &ReportedState<'_>) {
         self.nodes.push(NodeFreeCapacity::for_empty_node(None, Some(pool), zone, cluster_view));
     }

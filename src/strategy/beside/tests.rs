@@ -55,7 +55,7 @@ fn autoscaler_removes_a_node_that_is_unneeded_for_ten_minutes() {
     harness.add_ready_pods(&["workers-1", "workers-2"]);
     harness.set_pdb_disruptions_allowed(3);
     harness.run_until(time_at_secs(3600));
-    // The autoscaler removes the empty node after 10 min, and then a node whose pod fits on the remaining one.
+    // The autoscaler removes the empty workers-3 after 600 s, and then one of the two other workers.
     assert_eq!(harness.expect_logged_at("order retire workers-3").secs_f64() as u64 / 10, 60);
     let others_removed =
         harness.count_logged("order retire workers-1") + harness.count_logged("order retire workers-2");
@@ -89,7 +89,7 @@ fn autoscaler_abandons_a_scale_down_that_a_pdb_blocks_for_two_minutes() {
     let mut harness = Harness::new(autoscaled_cluster_spec(2), actor_with_defaults("cluster-autoscaler"));
     harness.add_ready_pods(&["workers-1", "workers-2"]);
     harness.set_pdb_disruptions_allowed(1);
-    // Another client uses up the PDB's allowed disruption between the autoscaler's check and its eviction.
+    // Just after the autoscaler has checked the PDB at 600 s, another client uses up its only allowed disruption.
     harness.schedule_action(Time::ZERO + Span::millis(600_005), |harness| harness.set_pdb_disruptions_allowed(0));
     harness.run_until(time_at_secs(800));
     assert_eq!(harness.count_logged("order uncordon workers-1"), 1);
@@ -98,7 +98,8 @@ fn autoscaler_abandons_a_scale_down_that_a_pdb_blocks_for_two_minutes() {
     assert!((120..=130).contains(&lasted.as_nanos().div_euclid(1_000_000_000)), "{lasted}");
 }
 
-/// Source: --max-node-provision-time 15 min; --initial-node-group-backoff-duration 5 min.
+/// Source: the Cluster Autoscaler's defaults, --max-node-provision-time 15 min and
+/// --initial-node-group-backoff-duration 5 min.
 #[test]
 fn autoscaler_abandons_an_unregistered_instance_and_backs_off_its_group() {
     let mut harness = Harness::new(autoscaled_cluster_spec(1), actor_with_defaults("cluster-autoscaler"));
@@ -112,7 +113,7 @@ fn autoscaler_abandons_an_unregistered_instance_and_backs_off_its_group() {
     assert_eq!(harness.count_logged("order retire workers-2"), 1);
 }
 
-/// Source: descheduler README: RemoveDuplicates, every 5 min.
+/// Source: the descheduler README's RemoveDuplicates plugin, which runs every 5 min.
 #[test]
 fn descheduler_evicts_pods_above_a_nodes_even_share_once_per_interval() {
     let mut harness = Harness::new(cluster_spec(1, 3), actor_with_defaults("descheduler"));
@@ -135,7 +136,8 @@ fn descheduler_evicts_nothing_when_no_other_node_is_schedulable() {
     assert_eq!(harness.log, []);
 }
 
-/// Source: GKE, Auto-repair nodes: about 10 minutes; AKS: reboot, reimage, redeploy.
+/// GKE repairs a node after about 10 minutes, and AKS reboots it first. Source: GKE, Auto-repair nodes; AKS: reboot,
+/// reimage, redeploy.
 #[test]
 fn each_auto_repair_applies_its_repair_action_after_its_delay() {
     let sick = |name: &str, until: u64| {
@@ -166,7 +168,7 @@ fn aks_runs_its_repair_sequence_three_times_and_then_gives_up() {
     assert_eq!((orders("reboot"), orders("reimage"), orders("terminate")), (3, 3, 3));
 }
 
-/// Source: EKS user guide: no repair with more than 20 % of a group of more than five unhealthy.
+/// Source: EKS user guide: in a node group of more than five nodes, repairs stop while over 20% are unhealthy.
 #[test]
 fn eks_repairs_nothing_when_too_much_of_a_group_is_unhealthy() {
     let acts = |sick: &'static [&'static str]| {
@@ -181,7 +183,7 @@ fn eks_repairs_nothing_when_too_much_of_a_group_is_unhealthy() {
     assert_eq!(acts(&["workers-1", "workers-2"]), 0);
 }
 
-/// Source: The Cluster API Book: nodeStartupTimeout.
+/// Source: The Cluster API Book, on the `nodeStartupTimeout` of a MachineHealthCheck.
 #[test]
 fn a_machine_health_check_replaces_machines_that_never_become_nodes() {
     let mut harness = Harness::new(cluster_spec(1, 2), actor_with_defaults("machine-health-check"));
@@ -189,6 +191,6 @@ fn a_machine_health_check_replaces_machines_that_never_become_nodes() {
     harness.schedule_node_ready(time_at_secs(10), "workers-1", NodeReady::False);
     harness.run_until(Time::ZERO + Span::mins(40));
     let replaced = harness.times_logged("order terminate").len();
-    // The unhealthy node is replaced after 5 min, and each replacement after another 10 min.
+    // In 40 min there are at least three replacements: one after 5 min, and then one every 10 min or so.
     assert!(replaced >= 3);
 }

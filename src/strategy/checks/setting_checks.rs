@@ -39,7 +39,8 @@ impl ToolSettingProblem {
 pub(crate) fn check_upgrade_settings(values: &SettingValues, largest_pool_size: u32) -> Vec<ToolSettingProblem> {
     let found = match values.entry().name {
         "eks-managed" | "eks-managed-minimal" => vec![check_eks_max_unavailable(values, largest_pool_size)],
-        // Source: terraform-provider-google documentation, google_container_node_pool, upgrade_settings.
+        // GKE needs a surge or an unavailable node. Source: terraform-provider-google documentation,
+        // google_container_node_pool, upgrade_settings.
         "gke-surge" => {
             vec![
                 check_surge_or_unavailable_nonzero(values, "GKE"),
@@ -53,20 +54,22 @@ pub(crate) fn check_upgrade_settings(values: &SettingValues, largest_pool_size: 
         "aks-auto-upgrade" => {
             [check_aks_settings(values), vec![check_maintenance_window_length(values, "window_lasts")]].concat()
         }
-        // Source: AKS documentation, blue-green-node-pool-upgrade.
+        // AKS rejects a drain batch size of 0. Source: AKS documentation, blue-green-node-pool-upgrade.
         "aks-blue-green" => vec![check_node_count_is_nonzero(values, "drain_batch_size")],
-        // Source: gardener/gardener pkg/api/core/validation/shoot.go.
+        // Gardener rejects maxSurge 0 with maxUnavailable 0. Source: gardener/gardener
+        // pkg/api/core/validation/shoot.go.
         "gardener-mcm" => vec![check_surge_or_unavailable_nonzero(values, "Gardener")],
-        // Source: kubermatic/machine-controller pkg/admission/machinedeployments_validation.go.
+        // KubeOne's machine-controller rejects maxSurge 0 with maxUnavailable 0. Source: kubermatic/machine-controller
+        // pkg/admission/machinedeployments_validation.go.
         "kubeone" => vec![check_surge_or_unavailable_nonzero(values, "KubeOne's machine-controller")],
-        // Zero surge with zero unavailable is only a warning, because Cluster API forbids it for objects whose defaults
-        // can produce it. Source: cluster-api api/v1beta1/machinedeployment_types.go.
+        // Cluster API forbids maxSurge 0 with maxUnavailable 0, but its own defaults can produce that pair, so only
+        // warn about it. Source: cluster-api api/v1beta1/machinedeployment_types.go.
         "cluster-api" => {
             vec![check_surge_or_unavailable_nonzero(values, "Cluster API").map(zero_unavailable_to_warning)]
         }
-        // A `max_unavailable` of 0 without surge is only a warning, because resolved scenarios write out the default of
-        // 0, which kOps raises to 1 if there is no surge. Source: kops pkg/apis/kops/validation/validation.go and
-        // pkg/instancegroups/settings.go.
+        // Only warn if `max_surge` and `max_unavailable` are both 0. A saved scenario spells out the default
+        // `max_unavailable` of 0, which kOps raises to 1 if there is no surge. Source: kops
+        // pkg/apis/kops/validation/validation.go and pkg/instancegroups/settings.go.
         "kops" | "kops-1.30" => {
             let is_explicit = values.given("max_unavailable").is_some();
             vec![
@@ -96,7 +99,7 @@ fn check_surge_or_unavailable_nonzero(values: &SettingValues, tool: &str) -> Opt
     is_stuck.then(|| ToolSettingProblem::error("max_surge", message, "set one of them to at least 1"))
 }
 
-/// Turns an error from [`check_surge_or_unavailable_nonzero`] into a warning that `max_unavailable` is simulated as 1.
+/// Downgrades the error that `max_surge` and `max_unavailable` are both 0 to a warning.
 fn zero_unavailable_to_warning(problem: ToolSettingProblem) -> ToolSettingProblem {
     let message = format!("{}; `max_unavailable` is simulated as 1", problem.message);
     ToolSettingProblem { severity: Severity::Warning, message, ..problem }
@@ -125,7 +128,8 @@ fn check_eks_max_unavailable(values: &SettingValues, pool_size: u32) -> Option<T
     }
 }
 
-/// Source: AKS documentation, upgrade-aks-node-pools-rolling and upgrade-options.
+/// Finds AKS rolling upgrade settings that are invalid or have no effect. Source: AKS documentation,
+/// upgrade-aks-node-pools-rolling and upgrade-options.
 fn check_aks_settings(values: &SettingValues) -> Vec<Option<ToolSettingProblem>> {
     let is_set = |key: &str| !is_zero(values.int_or_percent(key));
     let fallback = (is_set("max_surge") && is_set("max_unavailable")).then(|| {

@@ -127,7 +127,8 @@ impl KopsValidationCache {
         unfit.or_else(|| self.first_failure_memoized(cluster_view, scope))
     }
 
-    /// Returns the first kOps validation failure, like [`first_validation_failure`], but caches the instance checks.
+    /// Returns the same result as [`first_validation_failure`], but reuses the checks of cloud instances while the
+    /// cluster is unchanged.
     pub(crate) fn first_failure_memoized(
         &mut self,
         cluster_view: &ReportedState<'_>,

@@ -80,8 +80,8 @@ impl AnalysisThresholds {
         }
     }
 
-    /// Measures the error rate and latency of ReplicaSet `set` against these thresholds. `name` and `ordinal` (the
-    /// measurement's number within the rollout) select the random sample.
+    /// Measures the error rate and latency of ReplicaSet `set`, and compares them with these thresholds. The rollout's
+    /// `name` and the measurement's number `ordinal` seed the random request and error counts.
     pub fn measure(
         &self,
         app: AppId,
@@ -106,8 +106,8 @@ impl AnalysisThresholds {
     }
 }
 
-/// The configuration of an analysis, which is a series of measurements. Source: argo-rollouts `analysis/analysis.go`,
-/// `assessMetricStatus`.
+/// The configuration of a rollout analysis, which is a series of metric measurements. Source: argo-rollouts
+/// `analysis/analysis.go`, `assessMetricStatus`.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct AnalysisConfig {
     /// The error rate and latency thresholds that each measurement must meet.
@@ -135,7 +135,7 @@ pub fn series_check(values: &SettingValues) -> Result<(), String> {
     Ok(())
 }
 
-/// Minimum interval between a rollout's metric queries. Our choice, because query windows are whole seconds.
+/// Minimum interval between a rollout's metric queries. Chosen because a query covers whole seconds.
 const MIN_ROLLOUT_ANALYSIS_INTERVAL: Span = Span::secs(1);
 /// Delay before a measurement that returned no data is retried. Source: argo-rollouts `analysis.go`,
 /// `DefaultErrorRetryInterval`.
@@ -181,8 +181,8 @@ impl RunningAnalysis {
         }
     }
 
-    /// Takes a measurement if one is due and returns the analysis status. An `endless` (background) analysis can fail,
-    /// but never finishes successfully.
+    /// Takes a metric measurement of ReplicaSet `set` if one is due, and returns the status of the rollout analysis.
+    /// `ordinal` counts the rollout's measurements. An `endless` (background) analysis can fail, but never passes.
     pub fn look(
         &mut self,
         series: &AnalysisConfig,

@@ -214,7 +214,7 @@ impl BlueGreenController {
         let deployment = turn.seen.store().deployments().now(self.request.app);
         self.blue = deployment.sets[0];
         let template = deployment.template + 1;
-        // Pin the active Service to the old ReplicaSet before any new pods exist.
+        // Point the Service at the old (blue) ReplicaSet first, so that the new pods get no traffic when they start.
         self.send_command(DeliveryChange::Select(Some(self.blue)));
         self.send_command(DeliveryChange::Create { template });
         turn.orders.rollouts.push((self.request.app, RolloutStage::Began, 0));

@@ -84,7 +84,6 @@ struct CanaryController {
     step_analysis: Option<RunningAnalysis>,
     background_analysis: Option<RunningAnalysis>,
     measurement_count: u64,
-    /// The rollout's last observed progress, from which the progress deadline is measured.
     progress: LastRolloutProgress,
     reported_deadline_exceeded: bool,
 }
@@ -183,8 +182,7 @@ impl CanaryController {
         }
         (self.progress.available_canary_pods, self.progress.stable_pods) = (canary.available, stable.spec);
         let limits = match self.settings.has_traffic_router {
-            // With a traffic router, the ReplicaSets scale independently, so use surge and unavailability limits that
-            // never apply.
+            // With a traffic router, Argo ignores maxSurge and maxUnavailable, so use limits too high to matter.
             true => ScalingLimits { replicas, surge: target.canary + replicas, unavailable: replicas },
             false => self.scaling_limits(replicas),
         };

@@ -16,8 +16,8 @@ pub struct ReplicaSetCounts {
     pub available: u32,
 }
 
-/// Returns a ReplicaSet's counts, and the next time at which one of its Ready pods reaches `min_ready` (`Time::NEVER`
-/// if none is waiting).
+/// Returns a ReplicaSet's desired and available replica counts, and when its next Ready pod will have been Ready for
+/// `min_ready` (`Time::NEVER` if no pod is waiting for that).
 pub fn count(app: AppId, set: SetId, min_ready: Span, seen: &ReportedState<'_>) -> (ReplicaSetCounts, Time) {
     let store = seen.store();
     let mut next = Time::NEVER;
@@ -91,21 +91,24 @@ pub fn next_scaling_step(
     ScalingLimits { replicas, surge, unavailable }.next_step(canary, stable, target)
 }
 
-/// Returns the canary and stable replica counts that best approximate `weight` (in percent) without a traffic router.
-/// The total may exceed `replicas` by one if `surges`. For weights from 1 to 99, each ReplicaSet keeps at least one pod
-/// unless there is only one in total. Source: argo-rollouts `utils/replicaset/canary.go`,
+/// Returns the canary and stable replica counts that best approximate the canary `weight` (in percent) without a
+/// traffic router. If `surges` is true, the total may be `replicas + 1`. For weights from 1 to 99, each ReplicaSet
+/// keeps at least one pod unless there is only one in total. Source: argo-rollouts `utils/replicaset/canary.go`,
 /// `approximateWeightedCanaryStableReplicaCounts`.
 pub fn split(replicas: u32, weight: u32, surges: bool) -> (u32, u32) {
     let whole = weight == 0 || weight >= 100;
     let may_be_none = whole || (replicas == 1 && !surges);
-    // Candidate `(canary, total)` pairs list the larger canary count first, so that it wins a tie.
-    let (least, most) = (replicas * weight / 100, (replicas * weight).div_ceil(100));
+    // Round the canary's share of the replicas both ways. The larger count is tried first, so it wins a tie.
+    let (rounded_down, rounded_up) = (replicas * weight / 100, (replicas * weight).div_ceil(100));
     let totals = [(replicas, true), (replicas + 1, surges)].into_iter().filter(|(_, allowed)| *allowed);
-    let options = totals.flat_map(|(total, _)| [(most, total), (least, total)]);
+    let options = totals.flat_map(|(total, _)| [(rounded_up, total), (rounded_down, total)]);
     let keeps_both = |(canary, total): &(u32, u32)| may_be_none || (*canary > 0 && canary < total);
-    // Distance between a candidate's share of canary pods and the canary weight, in percentage points.
-    let off = |(canary, total): &(u32, u32)| f64::from((canary * 100).abs_diff(weight * total)) / f64::from(*total);
-    let nearest = options.filter(keeps_both).reduce(|best, next| if off(&next) < off(&best) { next } else { best });
+    // How far the canary's share of pods in a (canary, total) pair is from `weight`, in percentage points.
+    let weight_error =
+        |(canary, total): &(u32, u32)| f64::from((canary * 100).abs_diff(weight * total)) / f64::from(*total);
+    let nearest = options
+        .filter(keeps_both)
+        .reduce(|best, next| if weight_error(&next) < weight_error(&best) { next } else { best });
     nearest.map_or((0, replicas), |(canary, total)| (canary, total - canary))
 }
 
@@ -140,13 +143,13 @@ mod tests {
     ) -> ((u32, u32), u32, u32) {
         let (mut canary, mut stable) = (desired_and_available(0, 0), desired_and_available(replicas, replicas));
         let (mut fewest, mut most) = (replicas, replicas);
-        while let Some((of_canary, to)) =
+        while let Some((is_canary, to)) =
             next_scaling_step((canary, stable), target_counts, replicas, surge_and_unavailable)
         {
-            let of = if of_canary { &mut canary } else { &mut stable };
-            // Assume the worst case: removed pods disappear before new ones become available.
-            of.available = of.available.min(to);
-            of.spec = to;
+            let scaled = if is_canary { &mut canary } else { &mut stable };
+            // Assume the worst case for availability: removed pods are gone before any new pod becomes available.
+            scaled.available = scaled.available.min(to);
+            scaled.spec = to;
             fewest = fewest.min(canary.available + stable.available);
             most = most.max(canary.spec + stable.spec);
             canary.available = canary.spec;

@@ -138,8 +138,8 @@ enum CanaryPhase {
     Progressing,
     /// The primary Deployment is rolling out the new pod template.
     Promoting,
-    /// All traffic is back on the primary, and the canary is scaled down next. True after a promotion, false after a
-    /// rollback.
+    /// All traffic is back on the primary Deployment, and the canary is scaled down next. Holds true if the new version
+    /// was promoted, and false if it was rolled back.
     Finalising(bool),
     Done,
 }
@@ -191,7 +191,8 @@ impl Flagger {
         self.write_queue.write(Command::Deliver(self.request.app, delivery));
     }
 
-    /// Returns Flagger's check schedule, whose random offset stands for the controller's start time.
+    /// Returns the times at which Flagger checks the canary. The first is random, because Flagger's start time is
+    /// unknown.
     fn analysis_poll_schedule(&self, turn: &ActorTurn<'_, '_>) -> Poll {
         let mut draw = turn.seen.draw(Purpose::Analysis, self.name, 0);
         Poll { phase: Time::ZERO + draw.span_below(self.settings.interval), period: self.settings.interval }
@@ -207,7 +208,8 @@ impl Flagger {
     fn reconcile(&mut self, turn: &mut ActorTurn<'_, '_>) {
         match self.phase {
             CanaryPhase::Initialized if turn.now() >= self.request.at => {
-                // Give the canary the next pod template revision. The primary moves to that revision on promotion.
+                // The canary gets the next pod template revision, which the primary Deployment adopts when it is
+                // promoted.
                 let template = turn.seen.store().deployments().now(self.request.app).template + 1;
                 self.send_command(DeliveryChange::Create { template });
                 turn.orders.rollouts.push((self.request.app, RolloutStage::Began, 0));
@@ -312,7 +314,7 @@ impl Flagger {
         self.weight = 0;
         self.send_command(DeliveryChange::Weigh { set: self.canary, percent: 0 });
         self.phase = CanaryPhase::Finalising(false);
-        // Scale the canary to 0 now rather than at the next interval.
+        // Reconcile again at once, so that the canary is scaled to 0 now rather than at Flagger's next interval.
         self.reconcile(turn);
     }
 }

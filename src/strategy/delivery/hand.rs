@@ -40,7 +40,8 @@ impl SerialWrites {
         self.rollout_result = Some(how);
     }
 
-    /// Handles the response to the current API write and sends the next one. Returns true if none is left.
+    /// Handles the response to the API write in flight, and sends the next queued write. Returns true if the queue is
+    /// empty.
     pub fn is_free(&mut self, turn: &mut ActorTurn<'_, '_>) -> bool {
         if let Some(order) = self.in_flight_command_id {
             let Some(answer) = turn.answer(order) else { return false };

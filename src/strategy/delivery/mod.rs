@@ -3,7 +3,8 @@
 //!
 //! Each tool has a [`DeliveryEntry`] in [`CATALOG`], and scenarios select it in `[[rollout]]`. The tools read the
 //! reported cluster state and the metrics of the new version's pods ([`analysis`]). They change the workload's
-//! ReplicaSets, its Service's selector and its traffic router's weights ([`Delivery`](crate::world::store::Delivery)).
+//! ReplicaSets, its Service's selector and its traffic router's weights
+//! ([`DeliveryChange`](crate::world::store::DeliveryChange)).
 
 pub mod analysis;
 pub mod argo_blue_green;
@@ -41,7 +42,7 @@ pub struct DeliveryEntry {
 pub struct RolloutRequest {
     /// The workload to update.
     pub app: AppId,
-    /// The workload's name, used in messages and as the key of random samples.
+    /// The workload's name. It appears in messages and seeds the rollout's random numbers.
     pub name: String,
     /// When the rollout starts.
     pub at: Time,

@@ -20,7 +20,7 @@ pub static SERVICE_SWITCH: DeliveryEntry = DeliveryEntry {
     owns_sets: true,
 };
 
-/// Source text for the defaults that stand in for values from an operator's runbook.
+/// The `source` of settings whose defaults are only examples, which operators should replace with their own values.
 const EXAMPLE_RUNBOOK_DEFAULTS_SOURCE: &str =
     "rollproof's choice: an example for a manual blue-green switch; set it to match your runbook";
 

@@ -164,7 +164,7 @@ struct CachedWakeupConditions {
     wakeups: SubtaskWakeups,
     /// Time at which the drain rechecks its pods even if nothing changed.
     recheck_at: Time,
-    /// Inclusive range of the IDs of commands that still await a response.
+    /// The lowest and highest ID of the drain's eviction requests that have no response yet.
     pending_command_ids: Option<(u32, u32)>,
     /// Retry schedules of blocked evictions. A retry is only needed if an API object changed after `seen_revision`.
     retry_schedules: Vec<Poll>,
@@ -231,9 +231,10 @@ impl Drain {
         if !answered || self.try_blocked_eviction_fast_path(turn) { None } else { self.advance_drain(turn) }
     }
 
-    /// Fast path for a blocked eviction: handles the response and returns true if the cached wake-up conditions remain
-    /// valid. A PDB rejects a node's pods one after another. The first rejection sets the retry time for all of them,
-    /// and the last response refreshes the list of blocked pods.
+    /// Handles one eviction that a PodDisruptionBudget (PDB) rejected, without rebuilding the cached wake-up
+    /// conditions. Returns false if they must be rebuilt. A PDB rejects a node's pods one after another, so that is
+    /// needed only for the first rejection, which sets the retry time, and for the last, which updates the list of
+    /// blocked pods.
     fn try_blocked_eviction_fast_path(&mut self, turn: &mut ActorTurn<'_, '_>) -> bool {
         let (DrainState::RemovingPods { deadline, tasks, .. }, Some(cache)) = (&mut self.stage, &self.cached_wakeups)
         else {
@@ -303,8 +304,8 @@ impl Drain {
         }
     }
 
-    /// Whether none of the drain's cached wake-up conditions can have fired, apart from command responses. If so, the
-    /// pods need no recheck.
+    /// Whether the drain can skip checking its pods, because no timer, retry or pod change is due. Does not consider
+    /// new API responses.
     #[inline]
     fn is_wakeup_cache_valid(&self, cache: &CachedWakeupConditions, turn: &ActorTurn<'_, '_>) -> bool {
         let now = turn.now();

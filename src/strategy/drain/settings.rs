@@ -28,7 +28,7 @@ pub struct DrainSettings {
     /// Delay before each eviction request is sent, when a script runs a separate command for each pod in turn. Zero for
     /// the drain library, which evicts all pods at once.
     pub command_time: Dist,
-    /// Extra delay before each eviction retry, on top of `command_time`.
+    /// Extra time that a drain script takes before each eviction retry, on top of the startup delay `command_time`.
     pub retry_time: Dist,
     /// Skips DaemonSet pods (`--ignore-daemonsets`). If false, a node that has any is not drained at all.
     pub ignore_daemonsets: bool,
@@ -88,10 +88,10 @@ pub struct DrainAttempts {
 impl DrainAttempts {
     /// Returns the earliest time at or after `at` within a drain attempt. The first attempt started at `first`.
     pub fn open_from(self, first: Time, at: Time) -> Time {
-        let (quick, slow) = (self.length + self.pause, self.length + self.slow_pause);
-        // Find the first drain attempt at or after `slow_after`. From it on, the pauses between attempts are longer.
-        let slow_from = (first + self.slow_after).next_tick(first, quick);
-        let (phase, period) = if at < slow_from { (first, quick) } else { (slow_from, slow) };
+        let (short_cycle, long_cycle) = (self.length + self.pause, self.length + self.slow_pause);
+        // Drain attempts switch to the longer pause from the first attempt that starts after `slow_after` has passed.
+        let slow_from = (first + self.slow_after).next_tick(first, short_cycle);
+        let (phase, period) = if at < slow_from { (first, short_cycle) } else { (slow_from, long_cycle) };
         match at.last_tick(phase, period) {
             Some(began) if at > began + self.length => began + period,
             Some(_) => at,

@@ -14,8 +14,8 @@ use crate::world::store::{ApiError, NodeReady, Revision};
 #[derive(Clone, Debug)]
 pub(super) struct EvictionTask {
     pub(super) pod: PodId,
-    /// Time of the first eviction attempt, from which retry intervals are counted. A retry that runs as a separate
-    /// shell command is sent later, by that command's startup delay.
+    /// Time of the pod's first eviction attempt. Retries are due at multiples of the retry interval from then; a drain
+    /// script sends each one later, by the startup delay of its shell command.
     pub(super) first_attempt_at: Time,
     /// Number of rejected retries, including those that the simulator skipped because nothing had changed.
     pub(super) retries: u64,
@@ -26,11 +26,11 @@ pub(super) struct EvictionTask {
     pub(super) poll_times: CachedEvictionPollTimes,
 }
 
-/// Cached poll times of one pod's eviction task. A drain wakes up for each of its pods, and the cache saves the other
-/// pods' tasks from recomputing theirs.
+/// The upcoming poll times of one pod's eviction task. They are cached because a drain checks all of its tasks whenever
+/// one of them wakes it.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct CachedEvictionPollTimes {
-    /// First poll time since the pod's eviction task last ran.
+    /// Time of the eviction task's next poll, computed when the task last ran.
     next_poll: Time,
     /// Time of the eviction task's first poll at or after the drain's deadline.
     deadline_poll: Time,
@@ -42,7 +42,7 @@ pub(super) enum EvictionState {
     AwaitingNonCriticalPods,
     /// An annotation delays the pod's eviction until the annotation expires or the pod is deleted directly.
     ProtectedByAnnotation(DisruptionProtection),
-    /// The shell command that evicts the pod has started, and sends its request at `send_at`.
+    /// A script is starting the kubectl command that evicts the pod. The eviction request is sent at `send_at`.
     StartingCommand {
         send_at: Time,
     },
@@ -225,9 +225,9 @@ impl EvictionTask {
         }
     }
 
-    /// Registers when this pod's eviction task next runs: normally at the first poll after a cluster change. A change
-    /// already seen between two polls is not notified again, so it needs a timer for the next poll. Another timer
-    /// covers the poll that detects the drain's deadline.
+    /// Registers when this pod's eviction task runs next, which is normally the first poll after a cluster change. Sets
+    /// timers for two more polls: the next one if the cluster has already changed, and the first one after the drain's
+    /// deadline.
     #[inline]
     pub(super) fn register_wakeups(
         &self,

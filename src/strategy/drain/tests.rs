@@ -64,7 +64,7 @@ fn pods_are_evicted_concurrently_and_polled_every_second_until_gone() {
     harness.set_pdb_disruptions_allowed(3);
     harness.pod_termination_time = Span::millis(12_300);
     harness.run_until(time_at_secs(100));
-    // The cordon and the eviction take 10 ms each; after that the drain polls once a second.
+    // The pods are gone at 12.32 s. The drain polls every second from 20 ms on, so it notices at 13.02 s.
     assert_eq!(harness.end_time(), Time::ZERO + Span::millis(13_020));
     assert_eq!(harness.count_logged("remark: 3 pods, 0 retries"), 1);
 }
@@ -94,8 +94,8 @@ fn a_blocked_drain_is_not_woken_while_nothing_changes() {
 fn a_drain_handles_a_change_between_two_polls_at_the_next_poll() {
     let mut harness = harness_with_pods(2, None);
     harness.set_pdb_disruptions_allowed(1);
-    // Let the PDB allow another eviction just before web-0 disappears at 12 s. The poll for web-0 then wakes the drain
-    // between two eviction retries of web-1.
+    // web-0 is gone at 12 s, which wakes the drain between two retries of web-1. Just before that, let the PDB allow
+    // the eviction of web-1.
     harness.schedule_action(Time::ZERO + Span::millis(11_900), |harness| harness.set_pdb_disruptions_allowed(1));
     harness.run_until(time_at_secs(100));
     let retried = harness.times_logged("order evict web-1").pop();
@@ -105,7 +105,7 @@ fn a_drain_handles_a_change_between_two_polls_at_the_next_poll() {
 #[test]
 fn a_pod_with_two_pdbs_fails_to_evict_while_other_evictions_continue() {
     let mut spec = Harness::with_two_pdbs(cluster_spec(1, 1));
-    // Use a recent Kubernetes version: before 1.19, evicting a Pending pod also checked its PDBs.
+    // Start at Kubernetes 1.27, because before 1.19 the eviction of a Pending pod also had to respect its PDBs.
     spec.control_plane.from = crate::base::Version::new(1, 27, 0);
     let mut harness = drain_harness_for(spec, None);
     harness.add_ready_pod_on_node("workers-1");

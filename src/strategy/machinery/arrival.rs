@@ -64,7 +64,7 @@ impl UpgradeGroup {
             UpgradeGroup::AllWorkers | UpgradeGroup::Everything => 1,
         }
     }
-    /// Returns the owners of the group's instance templates: node pools, or `None` for the control plane.
+    /// Returns the node pools whose instance templates this group's upgrade changes. `None` is the control plane.
     pub fn templates(self, seen: &ReportedState<'_>) -> Vec<Option<PoolId>> {
         match self {
             UpgradeGroup::Masters | UpgradeGroup::Everything => vec![None],
@@ -76,8 +76,8 @@ impl UpgradeGroup {
     }
 }
 
-/// A numbered position (slot) in a node group. A replacement instance takes over the slot of the instance that it
-/// replaces.
+/// A numbered slot in a node group, filled by one instance at a time. A replacement takes over the slot of the instance
+/// that it replaces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NodeSlot {
     pool: Option<PoolId>,
@@ -86,20 +86,19 @@ pub struct NodeSlot {
 }
 
 impl NodeSlot {
-    /// Returns the position in its node group that `machine` occupies.
+    /// Returns the node group slot that the instance `machine` fills.
     pub fn of(machine: &Instance) -> NodeSlot {
         NodeSlot { pool: machine.pool, control_plane_id: machine.master, slot: machine.slot }
     }
-    /// Whether this is position number `slot` in `pool` (`None` for the control plane).
+    /// Whether this is slot number `slot` of the node pool `pool` (`None` for the control plane).
     pub fn is(self, pool: Option<PoolId>, slot: u32) -> bool {
         self.pool == pool && self.slot == slot
     }
-    /// Returns the position of an additional control-plane node. It matches any control-plane instance launched at
-    /// position number `slot`.
+    /// Returns the slot of an additional control-plane node. Any control-plane instance with this slot number fills it.
     pub fn of_new_master(slot: u32) -> NodeSlot {
         NodeSlot { pool: None, control_plane_id: None, slot }
     }
-    /// Returns the number of this position within its node group.
+    /// Returns the slot's number within its node group.
     pub fn slot(self) -> u32 {
         self.slot
     }
@@ -107,7 +106,7 @@ impl NodeSlot {
         let same = instance.pool == self.pool && instance.slot == self.slot;
         same && (self.control_plane_id.is_none() || instance.master == self.control_plane_id)
     }
-    /// Returns position number `slot` in a worker node pool.
+    /// Returns slot number `slot` of the worker node pool `pool`.
     pub fn in_pool(pool: PoolId, slot: u32) -> NodeSlot {
         NodeSlot { pool: Some(pool), control_plane_id: None, slot }
     }
@@ -116,12 +115,12 @@ impl NodeSlot {
 /// A reference to an instance that exists, is restarting, or is yet to be launched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InstanceRef {
-    /// An existing instance that has not been restarted.
+    /// An existing instance that the upgrade has not rebooted or otherwise restarted.
     Here(NodeId),
     /// An instance that was rebooted, or whose kubelet was restarted, at the given time.
     Restarted(NodeId, Time),
-    /// A future instance: the newest one that occupies this position in its node group and has at least the given node
-    /// index.
+    /// An instance that is yet to be launched into this node group slot. Its node ID will be at least the second field,
+    /// which tells it apart from earlier instances in the slot.
     Coming(NodeSlot, usize),
 }
 
@@ -139,7 +138,7 @@ pub enum BootProgress {
 }
 
 impl BootProgress {
-    /// Returns the upgrade phase that is reported for this state.
+    /// Returns the upgrade phase that the report's timeline shows for an instance at this point of its boot.
     pub fn phase(self) -> StepPhase {
         match self {
             BootProgress::Awaited => StepPhase::Transition,
@@ -165,7 +164,7 @@ impl InstanceRef {
         }
     }
 
-    /// Returns the position in its node group that a future instance will occupy, or `None` for an existing instance.
+    /// Returns the node group slot that a future instance will fill, or `None` if the instance already exists.
     pub fn place(self) -> Option<NodeSlot> {
         if let InstanceRef::Coming(place, _) = self { Some(place) } else { None }
     }

@@ -75,7 +75,6 @@ impl CommandBatch {
         Poll { phase: self.last_sent_at, period: NODE_COMMAND_RETRY_DELAY }
     }
 
-    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn register_wakeups(&self, turn: &mut ActorTurn<'_, '_>) {
         if !self.unsent.is_empty() {
             turn.blocked(WaitReason::ApiSilent);

@@ -248,10 +248,10 @@ fn node_group_unready_reason(group: UpgradeGroup, cluster_view: &ReportedState<'
 }
 
 fn zone_without_ready_new_node(scope: HealthCheckScope<'_>, cluster_view: &ReportedState<'_>) -> Option<String> {
-    // Any instance in the group at the target version counts as new, even if this tool did not launch it.
-    let new =
+    // Count every instance at the target version as a new node, whether or not this upgrade tool launched it.
+    let upgraded =
         scope.group.machines(cluster_view).filter(|(_, machine)| machine.version == cluster_view.target(machine.pool));
-    let nodes = new.map(|(node, _)| node).collect_vec();
+    let nodes = upgraded.map(|(node, _)| node).collect_vec();
     let ready = |node: &NodeId| node_unready_reason(*node, cluster_view).is_none();
     let zone_of = |node: NodeId| cluster_view.instance(node).zone;
     let wanted = scope.group.machines(cluster_view).map(|(_, machine)| machine.zone);

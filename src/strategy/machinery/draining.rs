@@ -9,7 +9,7 @@ use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
 use crate::world::store::ApiError;
 
-/// Drain options missing from the public `Plan`: annotations that block eviction, and a timeout per node group.
+/// Drain options that only built-in strategies use, and that the public `Plan` therefore lacks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ExtraDrainOptions {
     pub(super) honored_annotations: HonoredAnnotations,
@@ -75,7 +75,7 @@ impl DrainInProgress {
             OnDeadline::Force(wait) if failed_only_by_timeout(&drained) => {
                 turn.remark(format!("deleting the remaining pods, bypassing PodDisruptionBudgets: {text}"));
                 self.force_delete_pods(node, drain_config.how, wait);
-                // Start deleting the remaining pods immediately.
+                // Send the delete requests for the remaining pods now, rather than at the drain's next wake-up.
                 self.drain.step(turn).map(|_| Ok(()))
             }
             OnDeadline::Uncordon => {
@@ -95,7 +95,6 @@ impl DrainInProgress {
         self.drain = drain::Drain::of_cordoned(node, settings);
     }
 
-    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn register_wakeups(&self, turn: &mut ActorTurn<'_, '_>) {
         if self.uncordon_after_failure.is_none() {
             self.drain.arm(turn);

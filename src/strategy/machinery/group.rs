@@ -90,7 +90,7 @@ enum GroupState {
 }
 
 impl GroupState {
-    /// Whether the group is past its preparation and has not finished, aborted or started to roll back.
+    /// Whether the node group is upgrading its nodes or running its final steps, such as a soak period.
     fn is_upgrading(&self) -> bool {
         match self {
             GroupState::Rolling
@@ -130,7 +130,7 @@ impl GroupUpgrade {
             leftover_surge_nodes.iter().partition(|node| can_surge && group.has(seen.instance(**node), seen));
         *leftover_surge_nodes = others;
         let surplus_instances = if own.is_empty() { 0 } else { surplus_instance_count(group, seen) };
-        // A crashed upgrade tool may have upgraded every node but not yet removed the surge nodes.
+        // A crashed upgrade tool may have upgraded every node but left its surge nodes, which must still be removed.
         let removes_surge_nodes =
             |step: &FinalStep| matches!(step, FinalStep::RemoveExtras(_) | FinalStep::ShrinkGroup(_));
         let has_surge_to_remove = !own.is_empty() && stage.finish.iter().any(removes_surge_nodes);
@@ -156,7 +156,7 @@ impl GroupUpgrade {
         })
     }
 
-    /// Sets the time from which the group counts as waiting for its upgrade to start.
+    /// Sets when the whole upgrade began, for a node time limit that includes the wait for earlier stages.
     pub(super) fn with_upgrade_wait_start_time(self, since: Time) -> GroupUpgrade {
         GroupUpgrade { waiting_since: since, ..self }
     }
@@ -284,7 +284,7 @@ impl GroupUpgrade {
                 self.running.retain(|upgrade| upgrade.result().is_none());
                 self.running.is_empty().then(|| GroupState::Finished(Err(reason.clone())))
             }
-            // During a rollback, failed commands that restore the old nodes are retried until they succeed.
+            // A rollback retries its uncordon and cordon requests until they all succeed.
             GroupState::RollbackUncordon(batch) => {
                 batch.advance_to_result(true, turn).map(|_| GroupState::RollbackRemoveNewNodes)
             }
@@ -354,8 +354,8 @@ impl GroupUpgrade {
                 turn.give(Command::SetTemplate { pool, version: turn.seen.target(pool) });
             }
         }
-        // Keep the new nodes out of zone rebalancing: a blue-green upgrade puts them in a second node group, and
-        // Karpenter launches them without a node group.
+        // Exempt the new nodes from the cloud provider's zone rebalancing if they do not join the old node group: a
+        // blue-green upgrade puts them in a second group, and Karpenter launches them without one.
         if let UpgradeGroup::Workers(pool) = self.group
             && turn.seen.spec.pools[pool].group.rebalance
             && (stage.finish.contains(&FinalStep::RetireOld) || self.drain_options.honored_annotations.is_karpenter())
@@ -445,13 +445,13 @@ impl GroupUpgrade {
                 };
                 GroupState::FinishSoak { step_index, until, rolls_back }
             }
-            // Delay the first health check poll by one interval, so that it sees the effect of the commands just sent.
+            // Start the final health check one interval from now, so that it sees the effect of the preceding steps.
             Some(FinalStep::Gate(gate)) => {
                 GroupState::PostUpgradeCheck(step_index, RunningHealthCheck::begin(gate, turn.now() + gate.every))
             }
             Some(FinalStep::RemoveExtras(_)) => {
                 let nodes = self.surge_nodes.iter().filter_map(|machine| machine.node(turn.seen)).collect_vec();
-                // Keep one surge node for each node that was skipped (quarantined) after its upgrade failed.
+                // Keep one surge node to make up for each node that was skipped (quarantined) after a failure.
                 let kept_count = self.quarantined_nodes.min(nodes.len());
                 self.pending = nodes[..nodes.len() - kept_count].iter().copied().collect();
                 GroupState::RemovingSurgeNodes(step_index)
@@ -517,7 +517,6 @@ impl GroupUpgrade {
         }
     }
 
-    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn register_wakeups(&mut self, stage: &Stage, window_open: bool, turn: &mut ActorTurn<'_, '_>) {
         if let Some(at) = self.operator_cancel_time(stage) {
             turn.until(at);

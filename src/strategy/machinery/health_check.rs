@@ -57,7 +57,6 @@ impl RunningHealthCheck {
         (now >= self.deadline).then_some(Err(why))
     }
 
-    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn register_wakeups(&self, check: &Gate, scope: HealthCheckScope<'_>, turn: &mut ActorTurn<'_, '_>) {
         let now = turn.now();
         match self.next_poll {
@@ -70,7 +69,8 @@ impl RunningHealthCheck {
                 turn.until(tick.from(self.deadline).max(tick.after(now)));
                 match first_unmet_condition(check, scope, turn) {
                     Some(why) => turn.blocked(WaitReason::Gate(why)),
-                    // The conditions became true between two polls, so wake up for the next poll to recheck them.
+                    // The health check's conditions have become true since its last poll, so set a timer for the next
+                    // poll.
                     None => turn.until(tick.after(now)),
                 }
             }

@@ -3,8 +3,8 @@
 //! The kOps and `by-hand` strategies do not use it; each has its own state machine.
 //!
 //! ```text
-//! run (stages, errors by class) -> group (selection, pace, surge, finish, rollback) -> unit (one node's steps)
-//!                                                                     drain, swap, gate <-+
+//! run (stages) -> group (selection, concurrency, surge, rollback) -> node_upgrade (one node's steps)
+//!                                         draining, static_pods, health_check <-+
 //! ```
 //!
 //! Every wait is either a timer or a poll at the tool's own interval, so a waiting plan costs nothing to simulate while

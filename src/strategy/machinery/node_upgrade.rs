@@ -41,13 +41,13 @@ pub(super) struct GroupUpgradeContext<'a> {
     pub(super) group: UpgradeGroup,
     pub(super) stage: &'a Stage,
     pub(super) honored_annotations: HonoredAnnotations,
-    /// When the group's first drain started, if one timeout covers all of its drains.
+    /// When the group's first node upgrade started. Set only if one timeout covers all drains of the group.
     pub(super) shared_timeout_since: Option<Time>,
     pub(super) on_error: &'a OnError,
-    /// Positions in the node group for which instances have already been requested.
+    /// The node group's slots (instance numbers) for which new instances have already been requested.
     pub(super) claimed_slots: &'a mut Vec<u32>,
     pub(super) surge_nodes: &'a [InstanceRef],
-    /// Number of node upgrades that have a surge replacement.
+    /// How many of the node upgrades in progress have launched a replacement node ahead of removing the old one.
     pub(super) surge_replacement_count: usize,
     /// Size of the node group when its upgrade started.
     pub(super) group_size: usize,
@@ -65,7 +65,6 @@ pub(super) struct NodeUpgrade {
     /// The instance that the steps currently apply to: the original or its replacement.
     instance: InstanceRef,
     replacement: Option<InstanceRef>,
-    /// Whether this node has passed the step that lets only one control-plane node be down ([`Step::QuorumGuard`]).
     holds_quorum_guard: bool,
     /// Whether the instance is known to be deleted, either by this upgrade or by an external deletion that was already
     /// reported.
@@ -188,7 +187,7 @@ impl NodeUpgrade {
         match &mut self.step_state {
             NodeStepState::Begin => None,
             NodeStepState::AwaitingResponse(order) => match turn.answer(*order)? {
-                // A request for a node that no longer exists counts as a success.
+                // A node that no longer exists needs no cordon, taint or label, so NotFound counts as a success.
                 Ok(()) | Err(ApiError::NotFound) => Some(Ok(())),
                 Err(error) => {
                     let text = format!("request for node {} failed: {}", turn.seen.instance(node).label, error.name());
@@ -371,7 +370,7 @@ impl NodeUpgrade {
             None => {
                 turn.give(Command::DeregisterNode(node));
             }
-            // Deregister an API server only if there are others: a single one must stay reachable.
+            // A cluster's only API server must stay in the load balancer, so deregister one only if there are several.
             Some(master) if turn.seen.spec.control_plane.replicas > 1 => {
                 turn.give(Command::DeregisterServer(master));
             }
@@ -387,7 +386,8 @@ impl NodeUpgrade {
         turn: &mut ActorTurn<'_, '_>,
     ) {
         if transition == Transition::Replace && self.replacement.is_none() && has_left_etcd(node, turn.seen) {
-            // The upgrade tool launched the replacement before it was interrupted, so reuse that surge node.
+            // An interrupted run already launched this node's replacement and removed its etcd member, so reuse that
+            // replacement.
             self.replacement = ctx.leftover_surge_nodes.pop().map(InstanceRef::Here);
         }
         let (now, seen) = (turn.now(), turn.seen);
@@ -455,7 +455,7 @@ impl NodeUpgrade {
         match ctx.on_error.of(failure.error_class) {
             ErrorAction::Retry(interval) => {
                 if failure.error_class != ErrorClass::Api {
-                    // The retry restarts the time limit of the node's upgrade.
+                    // Restart the node's upgrade time limit from the time of the retry.
                     self.start_time = turn.now() + interval;
                 }
                 let failed_replacement = self.replacement.take_if(|_| failure.error_class == ErrorClass::Provision);

@@ -73,8 +73,8 @@ impl Stage {
     }
 }
 
-/// Interval between eviction retries when the drain library's retry delay is zero. Its API client allows 5 requests per
-/// second.
+/// The shortest possible interval between eviction retries, because the API client of kubectl's drain library allows 5
+/// requests per second.
 pub const MIN_EVICT_RETRY: Span = Span::millis(200);
 
 /// Returns drain attempts of duration `length` for a controller whose backoff doubles from 5 ms to 1000 s with each
@@ -102,8 +102,8 @@ pub(in crate::strategy) fn kubectl_drain_step(values: &SettingValues) -> Step {
     Step::Drain(Drain { how, on_deadline: OnDeadline::Fail })
 }
 
-/// Returns a drain step that deletes the remaining pods after `timeout`, then waits at most `FORCED_DELETION_WAIT` for them to
-/// terminate.
+/// Returns a drain step that deletes the remaining pods after `timeout`, then waits at most `FORCED_DELETION_WAIT` for
+/// them to terminate.
 pub fn drain_then_force(timeout: Span) -> Step {
     let how = DrainSettings { timeout: Some(timeout), ..DrainSettings::new() };
     Step::Drain(Drain { how, on_deadline: OnDeadline::Force(FORCED_DELETION_WAIT) })
@@ -129,9 +129,8 @@ pub fn single_binary_swap() -> StaticPodSwap {
     }
 }
 
-/// Returns the stage for a provider-managed control plane. Replicas are deregistered from the load balancer and
-/// replaced one at a time, with no drain and no visible etcd ordering. Each replica is unavailable until its new
-/// instance is up.
+/// Returns the upgrade stage for a provider-managed control plane. Its nodes leave the load balancer and are replaced
+/// one at a time, with no drain and no visible etcd ordering. Each is unavailable until its new instance is up.
 pub fn managed_control_plane() -> Stage {
     let steps = vec![
         Step::Deregister,
@@ -142,8 +141,8 @@ pub fn managed_control_plane() -> Stage {
     Stage { order: Order::Random, ..Stage::of("control plane", Groups::Masters, steps) }
 }
 
-/// Returns the stage for a managed control plane that launches each new replica before removing the old one. A replica
-/// that is not healthy within `deadline` is removed, and those already replaced are rolled back the same way.
+/// Returns the upgrade stage for a managed control plane that launches each new node before removing the old one. If a
+/// new node is not healthy within `deadline`, it is removed and the nodes already replaced are rolled back.
 pub fn reverting_control_plane(deadline: Span) -> Stage {
     let steps = launch_then_remove_steps(Some(deadline));
     let on_error = OnError {
@@ -169,7 +168,7 @@ pub fn launch_then_remove_steps(deadline: Option<Span>) -> Vec<Step> {
     ]
 }
 
-/// Time for a managed load balancer to deregister a replica. Estimate: longer than a typical deregistration.
+/// Time for a provider's load balancer to deregister an API server. Estimate: longer than a typical deregistration.
 const MANAGED_LB_DEREGISTRATION_DELAY: Span = Span::secs(30);
 /// Polling interval of health checks on a managed control plane. Estimate.
 const MANAGED_CONTROL_PLANE_POLL_INTERVAL: Span = Span::secs(10);
@@ -190,8 +189,8 @@ pub fn surge_plus_unavailable(surge: IntOrPercent, unavailable: IntOrPercent) ->
 pub const NON_ETCD_STATIC_PODS: [ControlPlaneProcess; 3] =
     [ControlPlaneProcess::ApiServer, ControlPlaneProcess::ControllerManager, ControlPlaneProcess::Scheduler];
 
-/// Returns a blue-green stage: launches `green` new nodes (a count or a percentage of the group), and cordons all old
-/// nodes once `ready` passes.
+/// Returns a blue-green upgrade stage. It launches `green` new nodes (a count or a percentage of the node group), waits
+/// for the health check `ready`, cordons all old nodes and then applies `steps` to each old node.
 pub fn blue_green(name: &str, green: IntOrPercent, ready: Gate, steps: Vec<Step>) -> Stage {
     let surge = Surge { by: SurgeBy::Amount(Amount::up(green)), until: ready };
     Stage { surge: Some(surge), premark: Premark::Cordon, ..Stage::of(name, Groups::Workers, steps) }

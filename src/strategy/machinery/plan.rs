@@ -1,6 +1,6 @@
 //! An upgrade plan as plain data. A plan is a list of stages over node groups. Each stage has a node order, a
 //! concurrency, a list of steps to apply to each node, and an action for each class of error. The sibling modules run
-//! it, and call one node's pass through the steps a "unit".
+//! it.
 //!
 //! The steps are a list rather than a fixed pipeline because tools differ in their order too: kubeadm upgrades a
 //! control-plane node's static pods before it drains the node, Talos upgrades one component on all control-plane nodes
@@ -19,7 +19,7 @@ pub use self::{
     NodeSelection as Select, NodeTimeLimit as Limit, OnSurgeShortage as Scarce, StaticPodSwap as Swap,
 };
 
-/// A complete description of what an upgrade tool does.
+/// A cluster upgrade procedure as plain data: a start time, a maintenance window and a list of stages.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Plan {
     /// When the upgrade starts, measured from the start of the simulation.
@@ -72,8 +72,7 @@ pub struct Stage {
     pub in_step: bool,
     /// Time limit for one node's whole upgrade.
     pub limit: Option<NodeTimeLimit>,
-    /// Whether a node counts as done if something else deletes its instance. If false, that is a `ErrorClass::Provision`
-    /// error.
+    /// Whether a node counts as done if something else deletes its instance. If false, that is a provisioning error.
     pub skips_gone: bool,
     /// Whether this upgrade stage may run outside the maintenance window. Set for a stage that was requested together
     /// with the previous stage and was only queued behind it.
@@ -91,19 +90,20 @@ pub struct Stage {
 pub enum OnSurgeShortage {
     /// Keeps waiting until the cloud provider has capacity for the surge nodes.
     Waits,
-    /// Fails immediately with a `ErrorClass::Provision` error if there is no capacity for the surge nodes.
+    /// Fails immediately with an `ErrorClass::Provision` error if there is no capacity for the surge nodes.
     Fails,
-    /// If the cloud provider lacks capacity for all surge nodes, fails if any node to upgrade is older than this
-    /// version. Otherwise upgrades one node at a time with a single surge node, if one could be launched.
+    /// Falls back to upgrading one node at a time with a single surge node, if one could be launched. The fallback
+    /// needs all nodes to be at this Kubernetes version or newer; otherwise the upgrade fails.
     OneFrom(Version),
 }
 
 /// Which pending nodes may start their upgrade: any, or only those whose pods can all be evicted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NodeAdmission {
-    /// Every node that awaits its upgrade may start it.
+    /// Any node may start its upgrade, even if a PodDisruptionBudget would block its drain.
     Any,
-    /// Only nodes whose pods can all be evicted under their PodDisruptionBudgets, checked at this interval.
+    /// A node may start its upgrade only if PodDisruptionBudgets allow all its pods to be evicted. The upgrade tool
+    /// checks this at the given interval.
     Evictable(Span),
 }
 
@@ -112,8 +112,8 @@ pub enum NodeAdmission {
 pub struct NodeTimeLimit {
     /// The longest time that one node's upgrade may take.
     pub span: Span,
-    /// Whether the time limit for a node group's first nodes counts from the start of the upgrade plan, and so includes
-    /// the wait for earlier stages.
+    /// Whether time spent waiting for earlier stages counts against the limit. Applies only to the nodes that a node
+    /// group upgrades first.
     pub waited: bool,
 }
 
@@ -134,7 +134,7 @@ pub struct Rollback {
 pub struct Rollout {
     /// Name of the workload to restart.
     pub app: String,
-    /// Timeout for the rollout. `None` means waiting indefinitely.
+    /// How long to wait for the restarted workload's rollout to finish. `None` means waiting indefinitely.
     pub deadline: Option<Span>,
 }
 
@@ -266,7 +266,7 @@ pub enum Order {
 /// How many nodes are upgraded concurrently.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Concurrency {
-    /// A sliding window: up to `most` nodes at a time, and the next starts as soon as one finishes.
+    /// Upgrades up to `most` nodes at a time, and starts the next node as soon as one finishes.
     Window {
         /// Maximum number of concurrent node upgrades. Zero is treated as one.
         most: Amount,
@@ -276,7 +276,7 @@ pub enum Concurrency {
     /// A node disruption budget (Karpenter), which may be zero. Nodes of the group that are not Ready also count
     /// against it.
     Budget {
-        /// The node disruption budget that applies at all times.
+        /// How many nodes may be disrupted at once, at any time of day (a Karpenter budget without a schedule).
         most: Amount,
         /// An additional node disruption budget that applies only during the given time window.
         during: Option<(Window, Amount)>,
@@ -311,8 +311,8 @@ pub enum Concurrency {
 /// One step of a node's upgrade.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Launches the node's replacement and waits for the health check `until` to pass. Skipped if the number of other
-    /// nodes with a replacement has reached `most`.
+    /// Launches the node's replacement and waits for the health check `until` to pass. The step is skipped if `most`
+    /// other nodes already have a replacement.
     Surge {
         /// Maximum number of nodes that have a surge replacement at the same time.
         most: Amount,
@@ -337,8 +337,8 @@ pub enum Step {
     /// If this node's etcd member is the leader, transfers leadership, preferably to the newest control-plane node at
     /// the target version.
     MoveLeader,
-    /// Waits until no other control-plane node is between this step and the end of its upgrade, as the
-    /// PodDisruptionBudget of the etcd guard pods enforces. Workers skip this step.
+    /// Lets only one control-plane node at a time continue its upgrade, so that etcd keeps its quorum. OpenShift
+    /// enforces this with a PodDisruptionBudget. Workers skip this step.
     QuorumGuard,
     /// Removes the node's etcd member from the etcd cluster. A leader transfers leadership first.
     RemoveMember,
@@ -372,14 +372,14 @@ pub struct Drain {
 /// What to do if a drain times out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OnDeadline {
-    /// Fails the timed-out drain with a `ErrorClass::Drain` error.
+    /// Fails the timed-out drain with an `ErrorClass::Drain` error.
     Fail,
     /// Deletes the remaining pods, bypassing PodDisruptionBudgets, and continues after waiting at most this long for
     /// them.
     Force(Span),
     /// Continues the node's upgrade as if the timed-out drain had succeeded.
     GoOn,
-    /// Uncordons the node and fails with a `ErrorClass::Drain` error. Applies to any drain failure, not only a timeout.
+    /// Uncordons the node and fails with an `ErrorClass::Drain` error. Applies to any failed drain, not only a timeout.
     Uncordon,
 }
 
@@ -520,7 +520,7 @@ pub enum ErrorAction {
 pub struct OnError {
     /// What the upgrade tool does after a failed drain ([`ErrorClass::Drain`]).
     pub drain: ErrorAction,
-    /// What the upgrade tool does if an instance does not come up or is deleted unexpectedly ([`ErrorClass::Provision`]).
+    /// What the upgrade tool does if an instance does not come up or disappears ([`ErrorClass::Provision`]).
     pub provision: ErrorAction,
     /// What the upgrade tool does if a health check times out ([`ErrorClass::Gate`]).
     pub gate: ErrorAction,

@@ -76,7 +76,6 @@ impl RolloutInProgress {
         }
     }
 
-    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn register_wakeups(&self, turn: &mut ActorTurn<'_, '_>) {
         match self.state {
             RolloutState::SendRestartAt(at) => turn.until(at),
@@ -165,7 +164,7 @@ pub(in crate::strategy) fn rollout_status(app: AppId, cluster_view: &ReportedSta
     }
     let RolloutCounts { updated, old, updated_available: available, .. } =
         RolloutCounts::count_pods_of(app, cluster_view);
-    // The pods below a StatefulSet's partition keep the old template.
+    // A StatefulSet's rollout leaves the pods with an ordinal below its partition at the old pod template.
     let below_partition = if workload.is_stateful() { workload.rollout.partition.min(object.replicas) } else { 0 };
     let desired = cluster_view.pods_wanted(app) - below_partition;
     Some(match () {

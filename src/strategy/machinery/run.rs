@@ -23,7 +23,6 @@ use crate::world::messages::reported::ReportedState;
 pub struct PlanExecutor {
     config: Arc<PlanRunConfig>,
     command_ids: CommandIds,
-    /// Index of the upgrade plan's current stage.
     stage: usize,
     /// When the first node group in the upgrade plan's current stage may start.
     first_group_start_at: Time,
@@ -36,13 +35,12 @@ pub struct PlanExecutor {
     started_at: Option<Time>,
     /// The workload rollout that the current stage is waiting for.
     rollout: Option<RolloutInProgress>,
-    /// Error messages of the node groups whose upgrade failed.
     errors: Vec<String>,
     state: PlanState,
 }
 
-/// The immutable configuration for running an upgrade plan. These fields are not in [`Plan`], because adding a field to
-/// that all-public struct would break the crate's API.
+/// An upgrade plan, with the options that only built-in strategies use. The options are not in [`Plan`], because adding
+/// a field to that all-public struct would break the crate's API.
 #[derive(Clone, Debug)]
 struct PlanRunConfig {
     plan: Plan,
@@ -242,8 +240,9 @@ impl PlanExecutor {
         began
     }
 
-    /// Fails the upgrade once no node group is rolling back, and returns whether any still is. If `rolled_back` is
-    /// true, one group has rolled back, so the other groups first start a rollback where they still can.
+    /// Stops the upgrade after a node group has failed, but lets rollbacks finish first. Returns whether any is still
+    /// in progress. `rolled_back` means that the failed group rolled back, in which case the other groups do too if
+    /// they can.
     fn fail_once_rollbacks_finish(&mut self, rolled_back: bool, turn: &mut ActorTurn<'_, '_>) -> bool {
         self.pending_groups.clear();
         if rolled_back {

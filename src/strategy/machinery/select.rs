@@ -29,7 +29,8 @@ pub(super) fn select_nodes_to_upgrade(
     let (seen, terminated) = (turn.seen, just_terminated_instances(turn));
     let machines = group.machines(seen).filter(|(node, _)| terminated.binary_search(node).is_err()).collect_vec();
     let is_upgraded = |node: NodeId, machine: &Instance| match stage.select {
-        // When all nodes are selected, a node counts as done if its Node object was registered after the plan started.
+        // Versions do not show which nodes are done, so count those whose Node object was registered after the upgrade
+        // started.
         NodeSelection::All => seen.node(node).is_some_and(|object| object.registered > plan_start),
         NodeSelection::Outdated | NodeSelection::First(_) => machine.version == seen.target(machine.pool),
         NodeSelection::OlderMinor => is_at_target_minor_version(machine, seen),
@@ -77,8 +78,8 @@ fn is_at_target_minor_version(instance: &Instance, cluster_view: &ReportedState<
     (instance.version.major, instance.version.minor) == (target.major, target.minor)
 }
 
-/// For an in-place upgrade, returns the index of the step after the last change to the node's instance
-/// (`Step::Transition`). Returns `None` if there is no such change, or no uncordon follows it.
+/// Returns the index of the step at which an interrupted in-place upgrade resumes: the step after the last
+/// `Step::Transition`. Returns `None` unless there is such a step and an uncordon follows it.
 fn post_install_step_index(steps: &[Step]) -> Option<usize> {
     let last = steps.iter().rposition(|step| matches!(step, Step::Transition(_)))?;
     steps[last..].contains(&Step::Uncordon).then_some(last + 1)
@@ -95,8 +96,8 @@ pub(super) fn surplus_instance_count(group: UpgradeGroup, cluster_view: &Reporte
         .saturating_sub(size as usize)
 }
 
-/// Returns the unused surge nodes of an interrupted upgrade. If a node group has N instances too many, these are its
-/// newest N instances at the target version, at most.
+/// Returns the surge nodes that an interrupted upgrade left behind. In a node group with N instances too many, these
+/// are the newest N (or fewer) instances at the target version.
 pub(super) fn leftover_surge_nodes(turn: &ActorTurn<'_, '_>) -> Vec<NodeId> {
     let seen = turn.seen;
     let of_group = |group: UpgradeGroup| {

@@ -13,11 +13,11 @@ use crate::world::messages::disturbance::ControlPlaneProcess;
 use crate::world::messages::reported::WatchedState;
 
 impl StaticPodSwap {
-    /// Returns a static pod step that upgrades nothing and instead sends SIGTERM to the node's API server, which the
-    /// kubelet restarts once it has exited. Source: Kubernetes documentation, "Upgrading kubeadm clusters",
-    /// "Considerations when upgrading etcd".
+    /// Returns a static pod step that only restarts the node's API server: it sends SIGTERM, and the kubelet starts the
+    /// container again. Source: Kubernetes documentation, "Upgrading kubeadm clusters", "Considerations when upgrading
+    /// etcd".
     ///
-    /// Callers can match [`Step`](super::plan::Step) exhaustively, so this cannot be a variant of its own.
+    /// This is not a variant of [`Step`](super::plan::Step), because adding one would break callers that match on it.
     pub(in crate::strategy) const fn api_server_restart() -> StaticPodSwap {
         StaticPodSwap {
             processes: Vec::new(),
@@ -142,7 +142,7 @@ impl StaticPodUpgrade {
     }
 }
 
-/// Whether a static pod needs upgrading. etcd does not if both Kubernetes versions ship the same etcd version.
+/// Whether a static pod needs an upgrade. etcd needs none if the old and new Kubernetes versions ship the same etcd.
 fn needs_static_pod_update(master: MasterId, process: ControlPlaneProcess, turn: &ActorTurn<'_, '_>) -> bool {
     let (plane, target) = (&turn.seen.spec.control_plane, turn.seen.goal.plane);
     let version = turn.seen.static_pod(master, process).version;

@@ -40,7 +40,7 @@ fn a_surge_upgrade_removes_the_old_node_only_when_the_new_one_is_ready() {
 #[test]
 fn a_static_pod_that_stays_unready_restores_the_old_manifests() {
     let mut harness = harness_for_strategy("kubeadm");
-    // No upgraded static pod ever becomes Ready.
+    // With a broken image, no upgraded static pod ever becomes Ready.
     harness.broken_image = true;
     harness.run_until(time_at_hours(1));
     let (at, result) = harness.outcome.clone().expect("the command fails");
@@ -192,7 +192,7 @@ fn cluster_api_does_not_wait_for_pods_on_an_unreachable_node() {
         let mut harness = harness_for_strategy("cluster-api");
         harness.add_ready_pod_on_node("workers-1");
         harness.set_pdb_disruptions_allowed(1);
-        // The kubelet is down, so the pod never terminates.
+        // Make the pod take practically forever to terminate, as it does when its kubelet is down.
         harness.pod_termination_time = Span::mins(60 * 1000);
         harness.schedule_node_ready(time_at_secs(400), "workers-1", ready);
         harness.run_until(time_at_hours(3));
@@ -255,7 +255,8 @@ fn a_blocked_drain_fails_the_job_at_its_deadline_and_no_other_node_starts() {
     harness.run_until(time_at_hours(30));
     let cordons = harness.times_logged("order cordon workers").len();
     assert_eq!((cordons, harness.outcome.is_none()), (1, true));
-    // The upgrade Job's deadline counts from the start of the upgrade, including its wait for the control-plane nodes.
+    // The upgrade starts at 60 s. The Job's 15 min deadline counts from then, although it first waits for the control
+    // plane.
     let took = harness.times_logged("remark: failed to drain")[0].since(time_at_secs(60));
     assert!((Span::mins(15)..Span::mins(15) + Span::secs(6)).contains(&took), "{took}");
 }

@@ -131,7 +131,8 @@ fn parse_surge_setting(item: &Item<'_>) -> Option<Surge> {
     each.map(|each| Surge { by: SurgeBy::PerZone { each, least: Amount::up(least) }, until })
 }
 
-/// Parses an upgrade step, and reports an error if it cannot run on the kind of node in the node groups `groups`.
+/// Parses an upgrade step. Reports an error if it is only for workers and `groups` has control-plane nodes, or the
+/// other way round.
 fn parse_step_for_node_groups(item: &Item<'_>, groups: &Groups) -> Option<Step> {
     let step = parse_upgrade_step(item)?;
     let wrong = match &step {
@@ -148,8 +149,8 @@ fn parse_step_for_node_groups(item: &Item<'_>, groups: &Groups) -> Option<Step> 
     Some(step)
 }
 
-/// Whether a node group's instance template must be updated before `steps` run. That is so if the steps create nodes
-/// from the template, or if they change no node at all.
+/// Whether a node group's instance template must get the target version before `steps` run. False only if the steps
+/// upgrade nodes in place, without creating any from the template.
 fn needs_new_instance_template(steps: &[Step]) -> bool {
     let new_machine =
         |how: &Transition| matches!(how, Transition::Terminate | Transition::Replace | Transition::Reimage);

@@ -80,7 +80,6 @@ static KUBECTL_DRAIN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
 struct KubectlDrainActor {
     start_delay: Span,
     command_startup_delay: Dist,
-    /// The node names from the `nodes` setting.
     nodes: Vec<String>,
     drain_settings: DrainSettings,
     command_ids: CommandIds,

@@ -35,8 +35,8 @@ struct IdleActor;
 
 impl Actor for IdleActor {
     fn act(&mut self, seen: &ReportedState<'_>, _: &[CommandResponse], orders: &mut Orders) -> Wakeups {
-        // The simulation runs on for `spec.tail` after a strategy ends. This idle strategy therefore ends that long
-        // before the simulated time limit.
+        // After a strategy ends, the simulation observes the cluster for another `spec.tail`. End early enough for that
+        // to fit within the simulated time limit, `spec.horizon`.
         let end = Time::ZERO + seen.spec.horizon.saturating_sub(seen.spec.tail);
         if seen.now >= end {
             orders.ended = Some(Ok(()));

@@ -107,7 +107,7 @@ pub(in crate::strategy) fn gke_blue_green_plan(values: &SettingValues) -> Plan {
     let finish = FinalStep::Soak { span: soak, rollback_after: unless_zero(values, "rollback_after") };
     let batch = values.int_or_percent("batch");
     let drain = drain_then_force(values.span("drain_limit"));
-    // A batch size of 0 skips the drain: the blue nodes keep their pods during the soak and are deleted with them.
+    // With a batch size of 0, GKE does not drain: the old (blue) nodes keep their pods until they are deleted.
     let (size, steps) = if is_zero(batch) {
         (Amount::count(u32::MAX), Vec::new())
     } else {

@@ -7,7 +7,7 @@ use crate::world::ids::{MasterId, NodeId};
 use crate::world::messages::disturbance::ControlPlaneProcess;
 use crate::world::messages::reported::ReportedState;
 
-/// The namespace of a command without `-n`, and of a workload that was not imported.
+/// The namespace of a command without `-n`, and of a workload that was not imported from Kubernetes manifests.
 pub(super) const DEFAULT_NAMESPACE: &str = "default";
 
 /// The namespace and name of the Kubernetes object that a simulated workload represents.
@@ -47,7 +47,8 @@ impl NodeNameIndex {
     }
 }
 
-/// Whether kubectl lists this node. It omits a managed control plane and pools that only host simulated clients.
+/// Whether `kubectl get nodes` lists this node. It omits the nodes of a managed control plane, and node pools that
+/// exist only to host the simulation's load generators.
 pub(super) fn is_listed_by_kubectl(node: NodeId, cluster_view: &ReportedState<'_>) -> bool {
     match cluster_view.instance(node).pool {
         Some(pool) => cluster_view.store().layout().is_visible_to_scheduler(cluster_view.spec, Some(pool)),

@@ -22,7 +22,7 @@ const TABLE_COLUMN_GAP_SPACES: usize = 3;
 
 #[derive(Debug)]
 pub(super) struct RunbookConfig {
-    /// The runbook's name in messages.
+    /// The runbook's file name, as printed in error messages.
     pub(super) file: String,
     /// The Kubernetes name of each workload, indexed by workload ID. If empty, the scenario's workload names are used.
     pub(super) workloads: Vec<WorkloadName>,
@@ -101,7 +101,7 @@ pub(super) type CommandStartResult = Result<Option<Box<dyn RunningCommand>>, Com
 
 /// The remaining work of a command that takes simulated time.
 pub(super) trait RunningCommand: BoxedCommandClone + Debug + Send + Sync {
-    /// Advances the command. Returns its exit result, or registers its wake-up conditions and returns `None`.
+    /// Continues the runbook command. Returns its exit result, or `None` after registering when to continue again.
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult>;
 }
 
@@ -132,7 +132,6 @@ pub(super) struct CommandContext<'c, 'a, 'r> {
     pub(super) turn: &'c mut ActorTurn<'a, 'r>,
     pub(super) config: &'c RunbookConfig,
     pub(super) state: &'c mut CommandSideEffects,
-    /// The command's index in the runbook's log.
     pub(super) log_index: usize,
     pub(super) output: &'c mut Arc<String>,
 }
@@ -160,7 +159,8 @@ impl CommandContext<'_, '_, '_> {
         self.turn.seen.api.map_err(CommandError::from_api_error)
     }
 
-    /// Reports the upgrade phase that the command is in, until it ends or reports another.
+    /// Shows `unit` in upgrade phase `phase` in the report's timeline, until the runbook command exits or enters
+    /// another phase.
     pub(super) fn enter_phase(&mut self, unit: UpgradeUnit, phase: StepPhase) {
         if self.state.phase != Some((unit, phase)) {
             self.leave_phase();
@@ -225,7 +225,6 @@ impl<'c, 'a, 'r> CommandContext<'c, 'a, 'r> {
         self.workload_name(app) + if is_single { "" } else { &label[workload.name.len()..] }
     }
 
-    /// A pod's name as `NAMESPACE/NAME`.
     pub(super) fn qualified_pod_name(&self, pod: PodId) -> String {
         format!("{}/{}", self.namespace_of(self.workload_of(pod)), self.pod_name(pod))
     }

@@ -27,11 +27,11 @@ use crate::config::{CatalogEntry, Setting, SettingKind};
 
 /// The setting that holds the runbook's text.
 pub(crate) const RUNBOOK_COMMANDS_SETTING_KEY: &str = "commands";
-/// The setting that holds the runbook's name in reports.
+/// The key of the setting that holds the runbook's file name, which reports print.
 pub(crate) const RUNBOOK_FILE_SETTING_KEY: &str = "file";
 /// The setting that selects the kOps release.
 pub(crate) const KOPS_RELEASE_KEY: &str = "kops";
-/// The settings that stand for `rollingUpdate.maxSurge` and `rollingUpdate.maxUnavailable` in the kOps cluster spec.
+/// The keys of the settings that hold the kOps cluster spec's `rollingUpdate.maxSurge` and `maxUnavailable`.
 pub(crate) const KOPS_SPEC_SETTING_KEYS: [&str; 2] = ["kops_max_surge", "kops_max_unavailable"];
 
 pub(crate) static RUNBOOK_STRATEGY: StrategyEntry = StrategyEntry {

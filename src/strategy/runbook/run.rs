@@ -78,7 +78,7 @@ impl Actor for RunbookRun {
         Box::new(self.clone())
     }
 
-    /// An operator whose session was lost repeats the interrupted command, not the whole runbook.
+    /// After a crash, the operator repeats only the interrupted command, not the whole runbook.
     fn resumed(&self) -> Option<Box<dyn Actor>> {
         let state = CommandSideEffects { phase: None, ..self.state.clone() };
         Some(Box::new(RunbookRun { step_progress: StepProgress::NotStarted, state, ..self.clone() }))
@@ -90,8 +90,8 @@ impl Actor for RunbookRun {
 }
 
 impl RunbookRun {
-    /// Prepares a run of `runbook` with the settings in `values`. `workloads` holds each workload's Kubernetes name; if
-    /// it is empty, the scenario's workload names are used.
+    /// Creates the simulated operator who executes `runbook`. `values` holds the settings of the `runbook` strategy.
+    /// `workloads` holds each workload's Kubernetes name; if it is empty, the scenario's workload names are used.
     pub(crate) fn new(values: &SettingValues, runbook: Arc<Runbook>, workloads: Vec<WorkloadName>) -> RunbookRun {
         let [kops_max_surge, kops_max_unavailable] =
             KOPS_SPEC_SETTING_KEYS.map(|key| values.given(key).map(|_| values.int_or_percent(key)));
@@ -118,7 +118,6 @@ impl RunbookRun {
         }
     }
 
-    /// The commands that have started, in order.
     pub(crate) fn command_log(&self) -> &[CommandLogEntry] {
         &self.log
     }
@@ -131,7 +130,7 @@ impl RunbookRun {
         &self.runbook.steps[entry.step]
     }
 
-    /// A command's `FILE:LINE`.
+    /// Returns where a logged command is in the runbook, as `FILE:LINE`.
     pub(crate) fn command_location(&self, entry: &CommandLogEntry) -> String {
         format!("{}:{}", self.config.file, self.step_of(entry).line)
     }

@@ -17,13 +17,13 @@ pub(super) struct CommandSideEffects {
     pub(super) cordoned_by: BTreeMap<NodeId, usize>,
     /// For each node whose kubelet has not restarted since a package install, the index of the installing command.
     pub(super) kubelets_awaiting_restart: BTreeMap<NodeId, usize>,
-    /// The first kubelet minor-version change on an undrained node, as (index in the runbook's command log, node).
+    /// The first command that changed a kubelet's minor version without draining the node, and that node.
     pub(super) undrained_upgrade: Option<(usize, NodeId)>,
     pub(super) reboot_requested_at: BTreeMap<NodeId, Time>,
     pub(super) packages: BTreeMap<NodeId, NodePackages>,
     pub(super) snapshots: Vec<SavedEtcdSnapshot>,
     pub(super) kops: Option<KopsState>,
-    /// The upgrade phase that the current command has reported.
+    /// The upgrade phase that the running command shows in the report's timeline, and for which node or group.
     pub(super) phase: Option<(UpgradeUnit, StepPhase)>,
 }
 
@@ -45,7 +45,6 @@ pub(super) struct SavedEtcdSnapshot {
 /// The Kubernetes versions in the kOps cluster spec and launch templates.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct KopsState {
-    /// The cluster spec's `spec.kubernetesVersion`.
     pub(super) cluster_spec_version: Version,
     pub(super) control_plane_template_version: Version,
     pub(super) worker_template_version: Version,

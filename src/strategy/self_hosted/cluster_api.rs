@@ -122,7 +122,7 @@ pub(in crate::strategy) fn cluster_api_upgrade_plan(values: &SettingValues) -> P
     let masters = control_plane_replace_steps(values.count("control_plane_max_surge"), &preflight, &drain);
     let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
     let min_ready = values.span("min_ready_seconds");
-    // Approximate minReadySeconds with two successful checks that are `min_ready` apart.
+    // To approximate minReadySeconds, require the node to be Ready in two checks that are `min_ready` apart.
     let times = if min_ready.is_zero() { 1 } else { 2 };
     let ready = Gate { times, again: min_ready, ..node_ready(WATCH_POLL) };
     let workers = vec![
@@ -190,13 +190,13 @@ mod tests {
     use super::*;
     use crate::strategy::tests::harness::{Harness, cluster_spec, time_at_secs};
 
-    /// Returns the index of the first log line that starts with `line_prefix`.
     fn index_of_log_line(harness: &Harness, line_prefix: &str) -> usize {
         let begins = |(_, line): &(crate::base::Time, String)| line.starts_with(line_prefix);
         harness.log.iter().position(begins).unwrap_or_else(|| panic!("no {line_prefix}"))
     }
 
-    // cluster-api controlplane/kubeadm/reconcilers/kubeadmcontrolplane: scale up, then scale down, one at a time.
+    // The control plane scales up and then down, one node at a time. Source: cluster-api
+    // controlplane/kubeadm/reconcilers/kubeadmcontrolplane.
     #[test]
     fn new_control_plane_node_joins_before_the_old_member_and_instance_are_removed() {
         let mut harness = Harness::new(cluster_spec(3, 0), (CLUSTER_API.build)(&CLUSTER_API_CATALOG_ENTRY.defaults()));

@@ -118,8 +118,9 @@ static KUBEADM_SETTINGS: [Setting; 11] = [
     ),
 ];
 
-/// Returns the steps of `kubeadm upgrade apply` or `kubeadm upgrade node` on a control-plane node. `deadline` is the
-/// time that each static pod has to become Ready. `stop_api_server` is the `stop_api_server_before_etcd` setting.
+/// Returns the steps of `kubeadm upgrade apply` or `kubeadm upgrade node` on a control-plane node. Each static pod has
+/// `deadline` to become Ready. If `stop_api_server` is set, the API server is restarted that long before etcd is
+/// upgraded.
 pub(in crate::strategy) fn control_plane_steps(
     pull_images: Span,
     upgrades_etcd: bool,
@@ -127,8 +128,8 @@ pub(in crate::strategy) fn control_plane_steps(
     deadline: Option<Span>,
 ) -> Vec<Step> {
     let mut steps = vec![
-        // kubeadm's preflight check covers the API server and the control-plane nodes, but not their pods. Source:
-        // kubeadm `phases/upgrade/health.go`.
+        // kubeadm's preflight check needs a responding API server and Ready control-plane nodes, but ignores their
+        // pods. Source: kubeadm `phases/upgrade/health.go`.
         Step::Gate(Gate {
             deadline: Some(Span::ZERO),
             ..Gate::of(vec![Condition::Api, Condition::GroupReady], STATIC_POD_POLL_INTERVAL)

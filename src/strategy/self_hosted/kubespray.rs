@@ -145,8 +145,8 @@ fn kubespray_upgrade_plan(values: &SettingValues) -> Plan {
     master.push(Step::Uncordon);
     let mut worker = node_upgrade_steps(values);
     worker.push(Step::Uncordon);
-    // As in Ansible, `serial` 0 means all nodes. Source: ansible lib/ansible/executor/playbook_executor.py,
-    // _get_serialized_batches.
+    // Ansible treats a `serial` of 0 as one batch of all nodes. Source: ansible
+    // lib/ansible/executor/playbook_executor.py, _get_serialized_batches.
     let serial = values.int_or_percent("serial");
     let serial = if serial == IntOrPercent::Int(0) { IntOrPercent::Percent(100) } else { serial };
     let batch = Concurrency::Batches { size: Amount::down(serial), soak: Span::ZERO };

@@ -146,7 +146,7 @@ fn kured_reboot_plan(values: &SettingValues) -> Plan {
         Step::Drain(Drain { how, on_deadline: OnDeadline::Fail }),
         Step::Wait(StepPhase::Detaching, values.span("reboot_delay")),
         Step::Transition(Transition::Reboot),
-        // After the reboot, kured restarts on the node and finds that it still holds the reboot lock.
+        // After the reboot, kured waits for the node to be Ready and for its next check of the reboot lock.
         Step::Gate(node_ready(WATCH_POLL)),
         Step::Delay(StepPhase::Gate, REBOOT_LOCK_CHECK_DELAY_RANGE.0, REBOOT_LOCK_CHECK_DELAY_RANGE.1),
         Step::Uncordon,
@@ -167,7 +167,7 @@ fn kured_reboot_plan(values: &SettingValues) -> Plan {
         on_error: OnError {
             drain,
             api: ErrorAction::Retry(Span::secs(5)),
-            // kured's cluster-wide reboot lock is never released if the node that holds it is deleted.
+            // If the node that holds kured's reboot lock is deleted, the lock is never released and the upgrade hangs.
             provision: ErrorAction::Hold,
             ..OnError::all(ErrorAction::StopRun)
         },

@@ -18,7 +18,8 @@ pub static OPENSHIFT_MCO: StrategyEntry = StrategyEntry {
     hides_etcd: false,
 };
 
-/// The drain controller's retry schedule. Source: machine-config-operator pkg/controller/drain/drain_controller.go.
+/// When OpenShift's Machine Config Operator retries a node drain. Source: machine-config-operator
+/// pkg/controller/drain/drain_controller.go.
 const MCO_DRAIN_RETRY_SCHEDULE: DrainAttempts = DrainAttempts {
     length: Span::secs(90),
     pause: Span::mins(1),

@@ -143,7 +143,7 @@ fn k3s_upgrade_plan(values: &SettingValues) -> Plan {
     server.extend(in_place.clone());
     let mut agent = vec![Step::Cordon];
     if values.flag("drain") {
-        // A failed drain fails the Job's pod, and the next pod resumes the drain, until the Job's deadline.
+        // When a drain times out, the upgrade Job's pod fails and its next pod drains again, until the Job's deadline.
         let attempts =
             unless_zero(values, "drain_timeout").map(|length| DrainAttempts { length, ..K8S_JOB_POD_RETRY_SCHEDULE });
         let skip_wait = unless_zero(values, "skip_wait_for_delete_timeout");
@@ -171,8 +171,8 @@ fn k3s_upgrade_plan(values: &SettingValues) -> Plan {
     let agents = stage("agents", Groups::WorkersAsOne, agent, "agent_concurrency");
     let stages = vec![
         stage("servers", Groups::Masters, server, "server_concurrency"),
-        // The first K3s agent Jobs start together with the server Jobs, so they do not wait for another maintenance
-        // window.
+        // The upgrade Jobs of K3s agents are created together with those of the servers, so the agents' stage does not
+        // wait for another maintenance window.
         Stage { any_time: true, ..agents },
     ];
     let window = daily_window(values, "window_start", "window_duration", true);

@@ -18,11 +18,9 @@ use crate::world::tables::instance_index::InstanceIndex;
 use crate::world::testkit::small_spec;
 
 const API_LATENCY: Span = Span::millis(10);
-/// Time from an instance's termination until its replacement is launched.
 const REPLACEMENT_LAUNCH_DELAY: Span = Span::secs(40);
 /// Time from an instance's launch until its node registers.
 const INSTANCE_BOOT_TIME: Span = Span::secs(60);
-/// Time from a node's registration until it is Ready.
 const REGISTER_TO_READY_DELAY: Span = Span::secs(10);
 /// Time from a control-plane node becoming Ready until its static pods are Ready.
 const STATIC_POD_READY_DELAY: Span = Span::secs(5);
@@ -67,7 +65,6 @@ pub(crate) struct Harness {
     event_sequence: u64,
 }
 
-/// Returns a spec with `control_plane_nodes` control-plane nodes and one pool of `workers` workers.
 pub(crate) fn cluster_spec(control_plane_nodes: u32, workers: u32) -> Spec {
     let mut spec = small_spec();
     spec.control_plane.replicas = control_plane_nodes;

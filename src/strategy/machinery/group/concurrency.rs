@@ -65,7 +65,8 @@ impl GroupUpgrade {
         count_unready_nodes(self.group, |node| own.binary_search(&node).is_ok(), turn.seen)
     }
 
-    /// Returns the index in `pending` of the next node to upgrade. With a reboot lock, it must be polling now.
+    /// Returns the index in `pending` of the next node to upgrade. With a reboot lock, only a node whose agent tries to
+    /// take the lock right now qualifies.
     pub(super) fn next_pending_node_index(&self, stage: &Stage, turn: &ActorTurn<'_, '_>) -> Option<usize> {
         let now = turn.now();
         let admitted = |node: &NodeId| {
@@ -113,7 +114,8 @@ impl GroupUpgrade {
         }
     }
 
-    /// Registers the wake-up conditions of pending nodes, other than the completion of upgrades in progress.
+    /// Wakes the upgrade tool when a node that is waiting for its upgrade may be able to start, for example when a lock
+    /// expires or a PodDisruptionBudget changes.
     pub(super) fn register_pending_node_wakeups(&self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) {
         let now = turn.now();
         self.wake_when_node_protection_ends(stage, turn);

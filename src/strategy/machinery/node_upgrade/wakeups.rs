@@ -7,7 +7,6 @@ use crate::strategy::wait::{Poll, WaitReason};
 use crate::world::messages::reported::WatchedState;
 
 impl NodeUpgrade {
-    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(in crate::strategy::machinery) fn register_wakeups(
         &self,
         steps: &[Step],

@@ -18,7 +18,6 @@ const PROCESS_STOP_ORDER: [ControlPlaneProcess; 4] = [
     ControlPlaneProcess::ApiServer,
     ControlPlaneProcess::Etcd,
 ];
-/// Number of control-plane processes that the restart script stops before etcd.
 const PROCESSES_STOPPED_BEFORE_ETCD: usize = PROCESS_STOP_ORDER.len() - 1;
 
 #[derive(Clone, Debug)]

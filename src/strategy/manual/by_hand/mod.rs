@@ -150,7 +150,6 @@ static MANUAL_RESTART_SETTINGS: [Setting; 17] = [
     ),
 ];
 
-/// The parsed settings of the `by-hand` restart script, for both control-plane nodes and workers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct RestartScriptSettings {
     start_delay: Span,
@@ -183,7 +182,7 @@ struct RestartScript {
 #[derive(Clone, Debug)]
 enum RestartScriptState {
     NotStarted,
-    /// The restart script is processing these remaining nodes, in reverse order: the last is the current one.
+    /// The nodes that remain to be restarted, as a stack: the last element is being restarted now.
     RestartingNodes(Vec<NodeRestart>),
     Finished,
 }
@@ -237,8 +236,8 @@ impl RestartScript {
         }
     }
 
-    /// Lists the nodes to process, reversed for use as a stack: control-plane nodes, then each pool's workers, both in
-    /// the order of their numbers.
+    /// Lists the nodes to restart as a stack, with the first node last. The script restarts the control-plane nodes
+    /// first and then each pool's workers, in the order of their numbers.
     fn plan_restarts(&self, cluster_view: &ReportedState<'_>) -> Vec<NodeRestart> {
         let mut machines = cluster_view.instances().filter(|(_, machine)| machine.running).collect_vec();
         machines.dyn_sort_by_key(|(node, machine)| (machine.pool, machine.slot, *node));

@@ -39,7 +39,7 @@ fn a_worker_is_drained_stopped_started_in_order_and_uncordoned() {
     harness.set_pdb_disruptions_allowed(1);
     harness.run_until(time_at_secs(1_000));
     let at = |line: &str| harness.expect_logged_at(line);
-    // The cordon and the eviction take 10 ms each. The pod is gone 12 s later, exactly at one of the drain's polls.
+    // The drain starts at 60 s, the cordon and the eviction take 10 ms each, and the pod is gone 12 s later.
     let stopped = Time::ZERO + Span::millis(72_020);
     assert_eq!(at("order stop Proxy of workers-1"), stopped);
     assert_eq!(at("order stop Kubelet of workers-1"), stopped);
@@ -56,7 +56,7 @@ fn the_restart_script_polls_an_unready_node_every_second() {
     harness.schedule_node_ready(time_at_secs(61), "workers-1", NodeReady::False);
     harness.schedule_node_ready(Time::ZERO + Span::millis(70_400), "workers-1", NodeReady::True);
     harness.run_until(time_at_secs(1_000));
-    // The first worker stops at 60 s, is polled from 68 s and is Ready at 71 s. A 2 s pause follows.
+    // workers-1 is Ready at 70.4 s, the script sees that at its 71 s poll, and it moves on after a 2 s pause.
     assert_eq!(harness.logged_at("order stop Kubelet of workers-2"), Some(time_at_secs(73)));
     assert_eq!(harness.count_logged("order uncordon workers-1"), 0);
 }

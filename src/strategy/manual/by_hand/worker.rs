@@ -48,10 +48,10 @@ enum RestartState {
     Finished,
 }
 
-/// The action that follows a fixed wait in a worker's restart.
+/// What the restart script does next on a worker, once its current pause has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum DelayedRestartAction {
-    /// Installs the new version, if any, and starts the container runtime.
+    /// Installs the target Kubernetes version if the node lacks it, and starts the container runtime.
     StartRuntime,
     StartKubelet,
     StartKubeProxy,
@@ -227,8 +227,8 @@ impl WorkerRestart {
             RestartState::AwaitingReady { poll } => {
                 turn.blocked(WaitReason::Gate(format!("node {} is not Ready", self.label)));
                 turn.poll(*poll, WatchedState::Machines);
-                // If the node became Ready between two polls, no further change wakes the script, so set a timer for
-                // the next poll.
+                // If the node is already Ready, no later cluster change will wake the script, so set a timer for the
+                // next poll.
                 if self.is_node_ready(turn) {
                     turn.until(poll.after(turn.now()));
                 }

@@ -13,14 +13,12 @@ use crate::world::ids::FaultId;
 /// The most text that expanding a runbook's loops and variables may produce, in bytes. A kubeadm upgrade of 5,000 nodes
 /// needs about a fifth of it.
 const MAX_EXPANDED_RUNBOOK_BYTES: usize = 32 << 20;
-/// Fixed size added per command and loop iteration when checking the limit [`MAX_EXPANDED_RUNBOOK_BYTES`].
+/// What each command and loop iteration adds to a runbook's expanded size, so that empty ones count too.
 const EXPANSION_OVERHEAD_BYTES_PER_COMMAND: usize = 64;
-/// The deepest nesting of `ssh` commands, which bounds the recursion.
+/// The deepest nesting of `ssh` commands, which bounds the recursion when a runbook is expanded.
 const MAX_SSH_DEPTH: usize = 3;
 
-/// The `ssh` options without a value that do not affect the simulation.
 const IGNORED_SSH_FLAGS_WITHOUT_VALUE: [&str; 6] = ["-t", "-tt", "-T", "-n", "-q", "-A"];
-/// The `ssh` options with a value that do not affect the simulation.
 const IGNORED_SSH_FLAGS_WITH_VALUE: [&str; 5] = ["-i", "-l", "-p", "-o", "-J"];
 /// The arguments of `sudo` that only open a root shell or keep the environment.
 const IGNORED_SUDO_ARGUMENTS: [&str; 6] = ["-i", "-s", "-E", "-n", "su", "-"];
@@ -32,11 +30,10 @@ struct ShellState {
     variables: BTreeMap<String, Option<String>>,
     /// The node on which this shell's commands run, or `None` for the operator's own machine.
     host: Option<String>,
-    /// In a shell that `ssh` starts, the byte offset of the end of the outermost `ssh` command.
+    /// The byte offset in the runbook at which the outermost `ssh` command ends. `None` in the operator's own shell.
     outermost_ssh_end_offset: Option<usize>,
-    /// The number of nested `ssh` commands that this shell runs inside.
     ssh_depth: usize,
-    /// The number of shells that `sudo -i` has opened on the node, each of which takes one `exit`.
+    /// The number of root shells that `sudo -i` has opened on the node. Each needs its own `exit`.
     root_shells: usize,
 }
 
@@ -52,7 +49,7 @@ struct CommandPosition {
     line: usize,
     /// The line on which the command's last word starts.
     last_line: usize,
-    /// The byte offset just past the command.
+    /// The byte offset in the runbook's text at which the shell command ends.
     end_offset: usize,
 }
 
@@ -61,7 +58,7 @@ pub(super) fn expand_runbook(text: &str) -> Runbook {
     let statements = parse_script(text, 1, &mut expander.runbook.errors);
     expander.expand_statements(&statements, &mut shell, false);
     let mut runbook = Runbook { open_ssh_host: shell.host, ..expander.runbook };
-    // An unrolled loop reports its body's errors once per iteration, so keep only one error per line.
+    // An error in the body of a `for` loop is found once per iteration, so sort the errors and keep one per line.
     runbook.errors.dyn_sort_by_key(|error| error.line);
     runbook.errors.dedup_by_key(|error| error.line);
     runbook
@@ -133,7 +130,7 @@ impl RunbookExpander {
             let error = UsageError::new("the loop's list is empty", "list at least one item after `in`");
             self.report_error(for_loop.line, error);
         }
-        // Expand the body of a `for` loop with an invalid item list once anyway, so that its errors are reported.
+        // If the loop's list is invalid, expand the loop's body once anyway, to report the errors in the body too.
         let items: Vec<Option<String>> = items.map_or(vec![None], |items| items.into_iter().map(Some).collect_vec());
         let count = items.len();
         for (index, item) in items.into_iter().enumerate() {
@@ -149,7 +146,8 @@ impl RunbookExpander {
         }
     }
 
-    /// Returns the text of one segment of a shell word, with a variable replaced by its value. `None` after an error.
+    /// Returns the text of one segment of a shell word, with a variable replaced by its value. Returns `None` if the
+    /// variable has no value or the expanded runbook is too large.
     fn expand_word_part<'t>(&mut self, part: &'t WordPart, line: usize, shell: &'t ShellState) -> Option<&'t str> {
         let text = match part {
             WordPart::Text { text, .. } => text,
@@ -281,7 +279,7 @@ impl RunbookExpander {
             self.add_step(at, "ssh".to_owned(), text, shell.host.clone(), RunbookAction::Nothing);
             return Ok(());
         }
-        // ssh joins its arguments, and the node's shell splits them again.
+        // Like real ssh, join the arguments into one command line, which the node's shell parses again.
         let command = command.join(" ");
         let first_line = if command.contains('\n') { at.last_line } else { at.line };
         let statements = parse_script(&command, first_line, &mut self.runbook.errors);

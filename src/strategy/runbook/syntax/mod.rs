@@ -32,7 +32,7 @@ pub(crate) struct RunbookStep {
     pub(crate) end_offset: usize,
     /// The program and its subcommands, such as `kubectl drain`.
     pub(crate) name: String,
-    /// The whole command as shell words.
+    /// The command line after variable expansion, quoted for a shell, as reports print it.
     pub(crate) text: String,
     /// The node on which `ssh` runs the command.
     pub(crate) host: Option<String>,
@@ -41,11 +41,12 @@ pub(crate) struct RunbookStep {
     pub(crate) next_step_on_failure: Option<usize>,
 }
 
-/// A runbook's `fault` command. It is validated with the scenario, because strategy code cannot see the fault kinds.
+/// A runbook's `fault` command. The scenario loader validates it, because the `strategy` module does not depend on the
+/// catalog of faults.
 #[derive(Clone, Debug)]
 pub(crate) struct FaultCommand {
     pub(crate) line: usize,
-    /// The fault's settings, as keys and values of a scenario's `[[fault]]` table. Excludes when it is injected.
+    /// The fault's settings, as keys and values of a scenario's `[[fault]]` table. Has no key for the injection time.
     pub(crate) key_values: Vec<(String, String)>,
 }
 

@@ -44,7 +44,7 @@ pub(super) fn parse_script(text: &str, first_line: usize, errors: &mut Vec<Synta
 struct Parser<'e> {
     tokens: Peekable<std::vec::IntoIter<(Token, usize)>>,
     line: usize,
-    /// The byte offset just past the last consumed word.
+    /// The byte offset in the runbook's text at which the most recently parsed word ends.
     end_offset: usize,
     loop_depth: usize,
     errors: &'e mut Vec<SyntaxError>,

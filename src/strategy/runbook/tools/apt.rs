@@ -53,7 +53,7 @@ impl NodePackages {
 /// The version after `=` in an argument of `apt-get install`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum RequestedAptVersion {
-    /// No version, which means the scenario's target version.
+    /// `apt-get install` names no version, so it installs the scenario's target Kubernetes version.
     Newest,
     /// Any patch release of a minor version, as in `1.34.*`.
     Minor(Version),
@@ -194,7 +194,7 @@ struct RunningAptInstall {
     changes: Vec<(Package, Version)>,
     /// When the packages have been downloaded and unpacked.
     unpacked_at: Time,
-    /// The ID of the command that completes the installation, once it is sent.
+    /// The ID of the request that installs the packages on the simulated node. `None` until it is sent.
     request_id: Option<u32>,
 }
 

@@ -15,7 +15,8 @@ impl UsageError {
         UsageError { message: message.into(), help: help.into() }
     }
 
-    /// The error for a word that is not one of the `supported` ones. `phrase` is the word in its context.
+    /// Returns the error for a command, flag or value `word` that is not in `supported`. The message quotes `phrase`,
+    /// such as `kubectl drain --foo` for the word `--foo`.
     pub(super) fn unsupported(phrase: &str, word: &str, supported: &[&str]) -> UsageError {
         let help = match nearest(word, supported.iter().copied()) {
             Some(meant) => format!("did you mean `{meant}`?"),
@@ -118,8 +119,8 @@ impl CommandArguments {
         Ok(self.take_optional_bool(names)?.unwrap_or(false))
     }
 
-    /// Takes the operands, after all flags have been read. Their number must be in `count`; `description` describes
-    /// them.
+    /// Takes the arguments that are not flags; call it after all flags have been taken. Fails if their number is
+    /// outside `count`, with `description` as the expected arguments in the error message.
     pub(super) fn take_operands(
         &mut self,
         count: impl std::ops::RangeBounds<usize>,

@@ -1,4 +1,4 @@
-//! `etcdctl` and `etcdutl`: snapshots, and the health of the members.
+//! `etcdctl` and `etcdutl`: etcd snapshots and the health of etcd members.
 
 use super::CommandAwaitingResponse;
 use super::arguments::{CommandArguments, UsageError};
@@ -120,7 +120,7 @@ fn start_snapshot_restore(node: NodeId, path: &str, context: &mut CommandContext
     })
 }
 
-/// Prints whether the member on each node is healthy, and fails if one is not.
+/// Prints whether the etcd member on each node is healthy, and fails if one is not.
 fn print_etcd_member_health(
     members: impl Iterator<Item = (NodeId, bool)>,
     context: &mut CommandContext<'_, '_, '_>,

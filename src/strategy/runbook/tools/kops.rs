@@ -147,8 +147,8 @@ impl KopsCommand {
                 run_upgrade_cluster(version.or(next).unwrap_or(plane.to), *has_yes_flag, state, context)?;
             }
             KopsCommand::Update { has_yes_flag, ignores_skew } => {
-                // Since kOps 1.31, worker launch templates are not updated until the control plane runs the new minor
-                // version.
+                // Since 1.31, kOps leaves the worker launch templates unchanged until the control plane runs the new
+                // minor version.
                 let keeps_worker_templates = release.has_reconcile_command()
                     && !ignores_skew
                     && oldest_api_server_version(seen).minor < state.cluster_spec_version.minor;
@@ -303,7 +303,8 @@ fn start_rolling_update(
         return Ok(None);
     }
     context.state.kops = Some(state);
-    // Map each control-plane instance group's name to its current instance's label, as the rolling update expects.
+    // The rolling update names a control-plane instance group after its current instance, so translate the group names
+    // from the command line.
     let node_label_of = |name: &String| {
         let node = control_plane_nodes(seen).find(|(node, _)| instance_group_name(*node, seen) == *name);
         node.map_or(name, |(node, _)| &seen.instance(node).label).clone()
@@ -364,7 +365,6 @@ struct RunningKopsValidation {
     poll_schedule: PollSchedule,
     required_successes: u32,
     consecutive_successes: u32,
-    /// The earliest time of the next `kops validate cluster` attempt.
     next_validation_at: Time,
 }
 

@@ -59,7 +59,7 @@ pub(super) fn parse_kubeadm(arguments: &mut CommandArguments) -> Result<KubeadmC
         arguments.expect_end()?;
         return Ok(KubeadmCommand::Upgrade(KubeadmUpgradeCommand { version: None, is_forced: false, upgrades_etcd }));
     }
-    // Without --yes, the operator is assumed to confirm.
+    // Ignore `--yes`: without it kubeadm asks for confirmation, and the operator is assumed to give it.
     arguments.take_bool_flag(&["--yes", "-y"])?;
     let is_forced = arguments.take_bool_flag(&["--force", "-f"])?;
     let version = Some(parse_version(&arguments.take_operands(1..=1, "one version")?.concat())?);
@@ -85,7 +85,7 @@ impl KubeadmCommand {
     }
 }
 
-/// The preflight checks of `upgrade plan` and `upgrade apply`. `kubeadm_version` is kubeadm's version.
+/// Runs the preflight checks of `kubeadm upgrade plan` and `kubeadm upgrade apply`.
 fn run_preflight_checks(
     node: NodeId,
     kubeadm_version: Version,
@@ -156,7 +156,7 @@ fn print_upgrade_plan(target: Version, kubeadm_version: Version, context: &mut C
 struct KubeadmVersionPolicyError {
     message: String,
     fix: String,
-    /// Whether `kubeadm upgrade --force` cannot override the broken version rule.
+    /// Whether kubeadm refuses the upgrade even with `--force`.
     is_fatal: bool,
 }
 

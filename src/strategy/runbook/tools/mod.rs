@@ -177,7 +177,6 @@ impl RunbookAction {
     }
 }
 
-/// A running command that exits successfully at the given time.
 #[derive(Clone, Debug)]
 struct SleepUntil(Time);
 
@@ -187,7 +186,6 @@ impl RunningCommand for SleepUntil {
     }
 }
 
-/// A runbook command that is waiting for the response to its only request.
 #[derive(Clone, Debug)]
 struct CommandAwaitingResponse {
     request_id: u32,

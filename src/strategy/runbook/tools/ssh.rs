@@ -19,7 +19,7 @@ pub(in crate::strategy::runbook) fn start_ssh_connection(
         let fix = "use a name that `kubectl get nodes` shows in `rollproof shell`";
         return Err(CommandError { exit_code: SSH_ERROR_EXIT_CODE, ..failure.with_fix(fix) });
     };
-    // sshd stops when a reboot starts, and is assumed to be available again as soon as the kubelet is.
+    // After `reboot`, the node refuses ssh connections. Assume that sshd is back as soon as the kubelet has registered.
     let reboot = context.state.reboot_requested_at.get(&node).map(|since| InstanceRef::Restarted(node, *since));
     if reboot.is_some_and(|reboot| reboot.standing(seen) < BootProgress::Joining) {
         return Err(no_route_to_host_error(host).with_fix("wait with `sleep` until the node has rebooted"));

@@ -42,7 +42,8 @@ impl SystemdCommand {
         match self {
             SystemdCommand::Reload => return Ok(None),
             SystemdCommand::RestartKubelet => {
-                // As in the kubeadm strategy, kube-proxy gets its new version together with the kubelet.
+                // If a new kubelet package is installed, restart kube-proxy too, so that both get the new version
+                // together.
                 let is_upgrade = context.state.kubelets_awaiting_restart.contains_key(&node);
                 let processes = [NodeProcess::Kubelet, NodeProcess::Proxy];
                 restart_node_processes(node, &processes[..if is_upgrade { 2 } else { 1 }], context.turn);

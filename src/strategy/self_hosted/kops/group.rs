@@ -26,7 +26,6 @@ pub(super) struct InstanceGroupUpdate {
     no_instance_updated: bool,
     /// Number of instances to detach up front, so that their replacements launch first.
     surge_count: usize,
-    /// Maximum number of instances replaced concurrently.
     concurrency: usize,
     drain_and_terminate: bool,
     interval: Span,
@@ -40,7 +39,6 @@ pub(super) struct InstanceGroupUpdate {
     state: GroupUpdateState,
 }
 
-/// Progress of adding the PreferNoSchedule taint to the nodes that kOps will replace, one at a time.
 #[derive(Clone, Debug)]
 struct NodeTaintingProgress {
     pending_nodes: VecDeque<NodeId>,
@@ -109,7 +107,6 @@ impl InstanceGroupUpdate {
     pub(super) fn name(&self) -> &str {
         &self.name
     }
-    /// Returns the instances that were terminated or detached since the previous call.
     pub(super) fn take_removed_instances(&mut self) -> Vec<NodeId> {
         std::mem::take(&mut self.removed_instances)
     }
@@ -117,13 +114,12 @@ impl InstanceGroupUpdate {
         if let GroupUpdateState::Finished(result) = &self.state { Some(result) } else { None }
     }
 
-    /// Advances each instance replacement, then the instance group's update. Returns whether the group's state
-    /// advanced.
+    /// Advances the replacements in progress and then the instance group's state. Returns whether that state changed.
     pub(super) fn advance_update(&mut self, settings: &KopsSettings, turn: &mut ActorTurn<'_, '_>) -> bool {
         for update in &mut self.running_updates {
             let was_terminated = update.has_terminated();
             update.advance_update(settings, turn);
-            // Skip detached instances: they were already recorded as removed, and replaced, when they were detached.
+            // Record an instance that was just terminated, unless it was already recorded when it was detached.
             if update.has_terminated() && !was_terminated && !self.detached.contains(&update.node()) {
                 self.removed_instances.push(update.node());
             }

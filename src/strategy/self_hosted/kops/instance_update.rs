@@ -100,12 +100,10 @@ impl InstanceUpdate {
         self.instance.node
     }
 
-    /// Returns the result of the instance's drain and termination once they have finished.
     pub(super) fn result(&self) -> Option<&Result<(), RollingUpdateError>> {
         if let InstanceUpdateState::Finished(result) = &self.state { Some(result) } else { None }
     }
 
-    /// Advances the instance's drain and termination as far as possible.
     pub(super) fn advance_update(&mut self, settings: &KopsSettings, turn: &mut ActorTurn<'_, '_>) {
         while let Some(next) = self.next_state(settings, turn) {
             self.state = next;
@@ -161,7 +159,7 @@ impl InstanceUpdate {
         turn: &mut ActorTurn<'_, '_>,
     ) -> InstanceUpdateState {
         match result {
-            // A node that no longer exists needs no drain.
+            // The Node object is already gone, so skip the drain and terminate the instance.
             Err(ApiError::NotFound) => InstanceUpdateState::Terminate,
             Err(error) => self.on_drain_failed(&format!("error cordoning node: {}", error.name()), settings, turn),
             Ok(()) if settings.release.deregisters_before_drain => {
@@ -236,7 +234,7 @@ impl InstanceUpdate {
     }
 
     fn terminate_instance(&mut self, turn: &mut ActorTurn<'_, '_>) -> InstanceUpdateState {
-        // Terminating an instance that is already gone has no effect.
+        // kOps does not fail if something else has already deleted the instance, so terminate it only if it runs.
         if turn.seen.instance(self.instance.node).running {
             turn.give(Command::Terminate(self.instance.node));
         }
@@ -249,7 +247,7 @@ impl InstanceUpdate {
         turn.change_phase(UpgradeUnit::Node(self.instance.node), &mut self.phase, phase);
     }
 
-    /// Whether the instance has been terminated, so that tracking of its replacement can start.
+    /// Whether kOps has terminated the instance.
     pub(super) fn has_terminated(&self) -> bool {
         self.terminated
     }

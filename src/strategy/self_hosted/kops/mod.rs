@@ -40,7 +40,7 @@ pub static KOPS_1_30: StrategyEntry = StrategyEntry {
     target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
-/// The `kops-1.15` strategy: kOps 1.15, which relied on validation instead of long waits.
+/// The `kops-1.15` strategy: kOps 1.15, which validates the cluster between nodes instead of waiting for minutes.
 pub static KOPS_1_15: StrategyEntry = StrategyEntry {
     entry: &KOPS_1_15_STRATEGY_INFO,
     build: |values| build_kops_actor(values, KopsReleaseBehavior::V1_15),

@@ -61,7 +61,7 @@ impl KopsRelease {
         KOPS_RELEASE_PRESETS.iter().find(|preset| preset.name == strategy).map(KopsRelease)
     }
 
-    /// Returns the preset closest to the first kOps release that supports this Kubernetes version.
+    /// Returns the range of kOps releases that would upgrade a cluster to Kubernetes `version`.
     pub(in crate::strategy) fn for_kubernetes_version(version: Version) -> KopsRelease {
         let [newer @ .., oldest] = &*KOPS_RELEASE_PRESETS;
         KopsRelease(newer.iter().find(|preset| version.minor >= preset.from_minor).unwrap_or(oldest))
@@ -75,8 +75,8 @@ impl KopsRelease {
         self.0.defaults.release.api_qps_and_burst
     }
 
-    /// Creates a kOps rolling update that starts immediately. The upgrade's target versions must match the launch
-    /// templates.
+    /// Creates a rolling update by this kOps release that starts immediately. Run it with the versions of the launch
+    /// templates as the upgrade's target versions.
     pub(in crate::strategy) fn rolling_update(self, options: RollingUpdateOptions) -> RollingUpdate {
         let defaults = &self.0.defaults;
         RollingUpdate::new(KopsSettings {

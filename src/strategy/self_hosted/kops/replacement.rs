@@ -9,7 +9,7 @@ use crate::world::messages::fact::{StepPhase, UpgradeUnit};
 use crate::world::messages::reported::{Instance, ReportedState, WatchedState};
 use crate::world::store::NodeReady;
 
-/// How often a replacement instance is polled to record its phases in the report's timeline. rollproof's choice.
+/// How often a replacement instance is polled to show its boot progress in the report's timeline. Not a kOps value.
 const REPLACEMENT_NODE_POLL_INTERVAL: Span = Span::secs(1);
 
 #[derive(Clone, Debug)]
@@ -45,7 +45,6 @@ impl ReplacementNodeTracker {
         !matches!(self.stage, ReplacementState::Ready)
     }
 
-    /// Updates the replacement node's phase in the report's timeline from its reported state.
     pub(super) fn update_replacement_phase(&mut self, turn: &mut ActorTurn<'_, '_>) {
         let unit = UpgradeUnit::Node(self.replaced_node);
         if let ReplacementState::AwaitingLaunch { instances_checked: seen } = &mut self.stage {
@@ -75,7 +74,7 @@ impl ReplacementNodeTracker {
         }
     }
 
-    /// Registers a poll for instance changes, until the replacement node is Ready.
+    /// Wakes kOps when an instance or node changes, until the replacement node is Ready.
     pub(super) fn register_wakeups(&self, turn: &mut ActorTurn<'_, '_>) {
         if self.is_pending() {
             turn.poll(Poll { phase: self.started_at, period: REPLACEMENT_NODE_POLL_INTERVAL }, WatchedState::Machines);

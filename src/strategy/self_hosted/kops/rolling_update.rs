@@ -38,8 +38,8 @@ pub(in crate::strategy) struct RollingUpdate {
     /// Whether the workers' launch templates and instance groups are still to be updated after the control plane.
     workers_still_to_update: bool,
     replacements: Vec<ReplacementNodeTracker>,
-    /// The cluster's change counter (`ReportedState::mark`) and the number of replacement instances, as of the last check of
-    /// those instances' progress. The next check is skipped if neither number has changed.
+    /// The cluster's change counter (`ReportedState::mark`) and the length of `replacements` when the replacements were
+    /// last checked. They are checked again only if one of the two has changed.
     last_checked_counters: Option<(u64, usize)>,
     errors: Vec<String>,
 }
@@ -153,7 +153,6 @@ impl RollingUpdate {
         }
     }
 
-    /// Stores the instance groups that need a rolling update in `remaining_groups`.
     fn list_groups_to_update(&mut self, turn: &mut ActorTurn<'_, '_>) {
         let roles = if self.workers_still_to_update { InstanceGroupRoles::ControlPlane } else { self.settings.roles };
         match groups_to_update(self, roles, turn.seen) {
@@ -232,7 +231,6 @@ impl RollingUpdate {
     }
 }
 
-/// Sets the launch templates of the upgraded worker pools to the target version.
 fn update_worker_launch_templates(turn: &mut ActorTurn<'_, '_>) {
     let version = turn.seen.goal.nodes;
     for pool in turn.seen.spec.pools.ids().filter(|pool| turn.seen.spec.pools[*pool].upgrade) {
@@ -284,8 +282,8 @@ fn is_group_selected(key: InstanceGroupKey, roles: InstanceGroupRoles, cluster_v
     }
 }
 
-/// Returns a group's rolling update, or `None` if no instance is outdated, detached by an earlier run or selected by
-/// `force`.
+/// Returns an instance group's rolling update, or `None` if it has no instance to replace. kOps replaces outdated and
+/// detached instances, and all instances with `force`.
 fn build_group_update_if_needed(
     key: InstanceGroupKey,
     name: String,

@@ -17,7 +17,8 @@ pub(in crate::strategy) struct KopsReleaseBehavior {
     /// QPS and burst of the API client: 20/50 in current releases (kops `configureRESTConfig`), client-go's 5/10 in
     /// older ones.
     pub(super) api_qps_and_burst: (u32, u32),
-    /// Whether the nodes to replace first get a PreferNoSchedule taint. Since 1.18 (kops PR 8021).
+    /// Whether kOps puts a PreferNoSchedule taint on all outdated nodes before it replaces any. Since 1.18 (kops PR
+    /// 8021).
     pub(super) taints_prefer_no_schedule: bool,
     /// Whether kOps, before draining a node, labels it for exclusion from external load balancers and deregisters it
     /// from its instance group's load balancer. For a control-plane node, kOps waits until it has left the API load
@@ -37,8 +38,8 @@ pub(in crate::strategy) struct KopsReleaseBehavior {
     pub(super) updates_worker_templates_last: bool,
     /// Whether validation ignores failures in other worker instance groups.
     pub(super) ignores_other_groups: bool,
-    /// Whether a validation timeout in a worker instance group stops the whole update (`isExitableError`). In kOps a
-    /// failed deregistration does too.
+    /// Whether a cluster validation timeout stops the whole update even in a worker instance group (kops
+    /// `isExitableError`). Real kOps also stops after a failed load balancer deregistration.
     pub(super) exits_on_timeout: bool,
     /// Whether an error in a control-plane instance group stops the whole update. Since 1.10.
     pub(super) stops_on_control_plane_error: bool,
@@ -116,7 +117,8 @@ pub(super) struct KopsSettings {
 }
 
 impl KopsSettings {
-    /// Whether to run `kops reconcile cluster`, which has no flags to select instance groups, `force` or `cloudonly`.
+    /// Whether these settings call for `kops reconcile cluster`. That command needs kOps 1.31, and supports neither
+    /// selected instance groups nor `force` nor `cloudonly`.
     pub(super) fn uses_reconcile_command(&self) -> bool {
         let whole = self.instance_groups.is_empty() && self.roles == InstanceGroupRoles::All;
         self.release.updates_worker_templates_last && whole && !self.force && !self.cloudonly

@@ -37,9 +37,9 @@ fn control_plane_nodes_are_replaced_one_at_a_time_with_two_validations_each() {
     harness.run_until(time_at_hours(1));
     assert_eq!(harness.upgrade_result(), Ok(()));
     let ends: Vec<Time> = (1..=3).map(|n| harness.expect_logged_at(&format!("order terminate master-{n}"))).collect();
-    // Time between terminations: the 15 s interval; four retries 30 s apart, as the node is healthy after 115 s; a
-    // second validation after 10 s; the next group's first validation; three API calls of 10 ms (taint, cordon, label);
-    // 5 s until the load balancer deregistration is polled; and the 5 s post-drain delay.
+    // Time between two terminations: the 15 s interval, four validation retries of 30 s (the node is healthy after 115
+    // s), a second validation after 10 s, 5 s for the load balancer deregistration and the 5 s post-drain delay. Three
+    // API calls (taint, cordon, label) add 10 ms each.
     let step = Span::secs(15 + 4 * 30 + 10 + 5 + 5) + Span::millis(30);
     assert_eq!(ends[1], ends[0] + step);
     assert_eq!(ends[2], ends[1] + step);
@@ -99,13 +99,13 @@ fn failing_validation_stops_the_update_within_30_seconds_of_its_timeout() {
     harness.broken_image = true;
     harness.run_until(time_at_hours(2));
     let begun = harness.expect_logged_at("begin gate master-1");
-    let gates: Vec<Time> = harness.log.iter().filter(|(_, l)| l == "end   gate master-1").map(|(at, _)| *at).collect();
-    // kOps's first cluster validation, before the instance group, passes immediately. The second follows the
-    // termination.
-    assert_eq!((gates[0], gates.len()), (begun, 2));
+    let validations: Vec<Time> =
+        harness.log.iter().filter(|(_, l)| l == "end   gate master-1").map(|(at, _)| *at).collect();
+    // There are two cluster validations: one before the update, which passes at once, and one after the termination.
+    assert_eq!((validations[0], validations.len()), (begun, 2));
     let opened = harness.expect_logged_at("end   soak master-1");
-    assert_eq!(gates[1], opened + Span::secs(930));
-    assert_eq!(harness.end_time(), gates[1]);
+    assert_eq!(validations[1], opened + Span::secs(930));
+    assert_eq!(harness.end_time(), validations[1]);
 }
 
 #[test]
@@ -155,22 +155,22 @@ fn two_consecutive_validations_catch_a_briefly_healthy_cluster_but_one_does_not(
         let mut harness = kops_harness(cluster_spec(3, 0), preset, "start = \"0s\"");
         harness.run_until(time_at_secs(140));
         let end = harness.expect_logged_at("order terminate master-1");
-        let look = end + Span::secs(15 + 4 * 30);
-        harness.schedule_action(look + Span::secs(3), |harness| {
+        let validation_at = end + Span::secs(15 + 4 * 30);
+        harness.schedule_action(validation_at + Span::secs(3), |harness| {
             harness.set_static_pods_ready(MasterId(0), false);
             harness.set_node_ready(harness.node_id_by_name("master-1-2"), NodeReady::False);
         });
-        harness.schedule_action(look + Span::secs(50), |harness| {
+        harness.schedule_action(validation_at + Span::secs(50), |harness| {
             harness.set_static_pods_ready(MasterId(0), true);
             harness.set_node_ready(harness.node_id_by_name("master-1-2"), NodeReady::True);
         });
         harness.run_until(time_at_hours(1));
         let next = harness.expect_logged_at("order cordon master-2");
         if caught {
-            // kOps's cluster validation fails at 10 s and 40 s, then passes at 70 s and 80 s.
-            assert_eq!(next, look + Span::secs(80) + Span::millis(10));
+            // From `validation_at` on, validation passes at 0 s, fails at 10 s and 40 s, and passes at 70 s and 80 s.
+            assert_eq!(next, validation_at + Span::secs(80) + Span::millis(10));
         } else {
-            assert_eq!(next, look);
+            assert_eq!(next, validation_at);
         }
     }
 }
@@ -193,7 +193,7 @@ fn the_first_instance_of_an_outdated_group_is_detached_and_validated_alone() {
     let (canary, second) =
         (harness.expect_logged_at("order detach workers-4"), harness.expect_logged_at("order detach workers-3"));
     assert!(second > canary + Span::secs(110));
-    // After the first instance, kOps updates two at a time, starting with those still attached to the instance group.
+    // After the first replacement, kOps replaces two instances at a time, and leaves the detached ones for last.
     assert_eq!(harness.expect_logged_at("order cordon workers-1"), harness.expect_logged_at("order cordon workers-2"));
     assert!(harness.expect_logged_at("order cordon workers-3") > harness.expect_logged_at("order terminate workers-1"));
     assert_eq!(harness.count_logged("begin transition workers-3"), 1);

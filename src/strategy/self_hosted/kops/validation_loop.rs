@@ -157,7 +157,7 @@ impl ValidationLoop {
                             self.last_failure.get_or_insert_with(|| (failure, failure.message(turn.seen)));
                         turn.blocked(WaitReason::Gate(message.clone()));
                     }
-                    // The cluster became valid between two attempts, so wake up for the next attempt to recheck it.
+                    // The cluster has become valid since the last failed validation, so set a timer for the next retry.
                     None => turn.until(retries.after(now)),
                 }
             }

@@ -63,7 +63,7 @@ impl DeleteCommand {
                 failure.with_fix("use -l app=NAME, or a name that `kubectl get pods` shows in `rollproof shell`")
             );
         }
-        // kubectl deletes the named pods that exist even if another named pod does not.
+        // If a named pod does not exist, kubectl still deletes the other pods and reports the error at the end.
         let not_found_error = self.selection.pods(context).err().filter(|_| !self.ignores_missing);
         continue_command(RunningPodDelete {
             grace_period: self.grace_period,

@@ -18,7 +18,6 @@ use crate::world::messages::fact::{StepPhase, UpgradeUnit};
 use crate::world::spec::{AppSpec, PodController};
 use crate::world::store::ApiError;
 
-/// A predicate that selects the workloads to which a `kubectl drain` warning applies.
 type WorkloadPredicate = fn(&AppSpec) -> bool;
 
 /// The kinds of pods that a drain warns about, each with kubectl's warning.
@@ -119,7 +118,8 @@ impl RunningCordonOrDrain {
             }
             if self.unschedulable {
                 context.enter_phase(UpgradeUnit::Node(node), StepPhase::Cordoned);
-                // Record the cordon before the response, because a request that times out may still be applied.
+                // Record the cordon when it is requested, because the API server may apply it even if the request times
+                // out.
                 context.state.cordoned_by.insert(node, context.log_index);
             }
             let command = if self.unschedulable { Command::Cordon(node) } else { Command::Uncordon(node) };
@@ -248,7 +248,6 @@ impl NodeDrain {
     }
 }
 
-/// Returns the prefix of kubectl's error message for a failed eviction of `pod`.
 fn eviction_error_prefix(pod: PodId, context: &CommandContext<'_, '_, '_>) -> String {
     let namespace = context.namespace_of(context.workload_of(pod));
     format!("error when evicting pods/\"{}\" -n \"{namespace}\"", context.pod_name(pod))

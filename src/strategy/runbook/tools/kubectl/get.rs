@@ -117,7 +117,7 @@ impl GetCommand {
     }
 }
 
-/// The time since `created`, rounded down as kubectl does. Objects from before the run are as old as the run.
+/// Formats the AGE column of `kubectl get`. Objects that exist from the start count as created at time zero.
 fn format_age(created: Time, context: &CommandContext<'_, '_, '_>) -> String {
     let seconds = context.turn.now().since(created).as_secs_f64() as u64;
     match (seconds / 60, seconds % 60) {

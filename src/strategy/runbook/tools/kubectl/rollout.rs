@@ -20,7 +20,7 @@ use crate::world::spec::RolloutKind;
 #[derive(Debug)]
 pub(crate) struct RolloutCommand {
     selection: ObjectSelection,
-    /// True for `restart`, and false for `status`.
+    /// True for `kubectl rollout restart`, and false for `kubectl rollout status`.
     pub(super) is_restart: bool,
     timeout: Option<Span>,
 }
@@ -51,7 +51,7 @@ impl RolloutCommand {
 struct RunningRolloutRestart {
     resource: ResourceKind,
     apps: VecDeque<AppId>,
-    /// The ID of the request for the first workload in `apps`, once it is sent.
+    /// The ID of the API request that restarts the first workload in `apps`. `None` until it is sent.
     request_id: Option<u32>,
 }
 

@@ -133,7 +133,8 @@ impl ObjectSelection {
         self.namespace.as_ref().is_none_or(|own| own == namespace)
     }
 
-    /// The objects in `all` that the selection names, in the order of the names. All of them if it has no names.
+    /// Returns the objects in `all` that the kubectl command names, in command-line order, or all objects if it names
+    /// none. Fails if a name matches no object.
     pub(super) fn filter_by_names<T: Copy>(
         &self,
         all: Vec<T>,
@@ -159,7 +160,7 @@ impl ObjectSelection {
         let apps = context.turn.seen.spec.apps.ids().filter(|app| self.includes_namespace(context.namespace_of(*app)));
         let apps = apps.filter(matches).collect_vec();
         match self.workload.as_ref().filter(|_| apps.is_empty()) {
-            // The label selector might match pod labels that are not simulated, so fail instead of selecting nothing.
+            // A selector that matches no workload name may match real pod labels, which are not simulated, so fail.
             Some(name) => {
                 Err(CommandError::not_simulated(&format!("this namespace has no workload called \"{name}\""))
                     .with_fix("use the workload's name in the selector, and its namespace in -n"))
@@ -203,7 +204,6 @@ pub(super) fn find_nodes(names: &[String], context: &CommandContext<'_, '_, '_>)
     names.iter().map(find).collect()
 }
 
-/// The workload's name in a selector such as `app=web`.
 fn workload_name_in_selector(selector: &str) -> Result<String, UsageError> {
     match selector.split_once('=').map(|(key, name)| (key, name.trim_start_matches('='))) {
         Some((key, name)) if WORKLOAD_NAME_LABEL_KEYS.contains(&key) && !name.contains(',') => Ok(name.to_owned()),

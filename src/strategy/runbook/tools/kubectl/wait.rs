@@ -16,7 +16,6 @@ use crate::world::messages::reported::ReportedState;
 use crate::world::spec::RolloutKind;
 use crate::world::store::NodeReady;
 
-/// Default of `kubectl wait --timeout`.
 const KUBECTL_WAIT_DEFAULT_TIMEOUT: Span = Span::secs(30);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
