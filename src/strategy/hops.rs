@@ -8,46 +8,14 @@
 use super::actor::{Actor, Orders, Wakeups, Window};
 use super::actor_sequence::ActorSequence;
 use super::checks::skew::SkewPolicy;
+pub use super::patch_releases::each_minor;
 use super::plan_check::{VersionSkewError, plan_check};
-use crate::base::{Collect, Version};
+use crate::base::Version;
 use crate::world::messages::command::CommandResponse;
 use crate::world::messages::reported::{ReportedState, TargetVersions};
 
 // The names of earlier releases.
 pub use self::{MultiVersionUpgrade as Hops, check_upgrade_path as walk_check};
-
-/// The final patch release of each end-of-life minor version, as `(minor, patch)`. These are the default intermediate
-/// versions. Source: kubernetes.io/releases/patch-releases, non-active branch history.
-const FINAL_PATCH_BY_MINOR_VERSION: [(u16, u16); 19] = [
-    (12, 10),
-    (13, 12),
-    (14, 10),
-    (15, 12),
-    (16, 15),
-    (17, 17),
-    (18, 20),
-    (19, 16),
-    (20, 15),
-    (21, 14),
-    (22, 17),
-    (23, 17),
-    (24, 17),
-    (25, 16),
-    (26, 15),
-    (27, 16),
-    (28, 15),
-    (29, 15),
-    (30, 14),
-];
-
-/// Returns the upgrade path for `hops = "each-minor"`: one version for each intermediate minor version, then `to`.
-pub fn each_minor(from: Version, to: Version) -> Vec<Version> {
-    let last = |minor: u16| {
-        FINAL_PATCH_BY_MINOR_VERSION.iter().find(|(known, _)| *known == minor).map_or(0, |(_, patch)| *patch)
-    };
-    let between = (from.minor + 1..to.minor).map(|minor| Version::new(to.major, minor, last(minor)));
-    between.chain([to]).collect_vec()
-}
 
 /// Checks that the control plane may be upgraded from `from` through each of `hops`, the last of which is the target
 /// version.
@@ -59,8 +27,9 @@ pub fn check_upgrade_path(from: Version, hops: &[Version]) -> Result<(), Version
     starts.zip(hops).try_for_each(|(from, to)| plan_check(from, *to))
 }
 
-/// Returns the control-plane and worker versions to reach at each upgrade step. With `jump`, workers stay at their
-/// version until the following step would violate the kubelet skew limit, and then catch up with the control plane.
+/// Returns the control-plane and worker versions to reach at each step of an upgrade from `from` through `hops`. If
+/// `jump` is true, workers skip versions: they are upgraded only when the next step would violate the version skew
+/// policy, and at the end.
 pub fn goals(from: Version, hops: &[Version], jump: bool) -> Vec<TargetVersions> {
     version_steps_within_skew(from, hops, jump.then_some(SkewPolicy::Kubernetes))
 }
@@ -98,7 +67,7 @@ pub struct MultiVersionUpgrade {
 }
 
 impl MultiVersionUpgrade {
-    /// Wraps the upgrade tool `actor` so that it runs once for each of `goals`.
+    /// Wraps the upgrade tool `actor` so that it runs once for each set of target versions in `goals`, in order.
     pub fn new(actor: Box<dyn Actor>, goals: Vec<TargetVersions>) -> MultiVersionUpgrade {
         MultiVersionUpgrade {
             goals,
@@ -163,8 +132,8 @@ mod tests {
         assert_eq!(each_minor(parse_version("1.14.10"), parse_version("1.15.7")), [parse_version("1.15.7")]);
     }
 
-    // Kubernetes documentation, "Version Skew Policy": kubelets may lag by two minor versions, or three from kubelet
-    // 1.25 on.
+    // Source: Kubernetes documentation, "Version Skew Policy": kubelets may lag by two minor versions, or three from
+    // kubelet 1.25 on.
     #[test]
     fn workers_that_skip_versions_are_upgraded_before_exceeding_the_skew_limit() {
         assert_eq!(worker_version_sequence("1.14.10", "1.17.4", false), ["1.15.12", "1.16.15", "1.17.4"]);

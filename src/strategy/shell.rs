@@ -3,8 +3,7 @@
 use crate::base::{Span, Time};
 use crate::config::{Setting, SettingKind, SettingValues};
 use crate::engine::Dist;
-use crate::strategy::actor::WaitReason;
-use crate::strategy::drain::DrainSettings;
+use crate::strategy::drain::{DELETION_POLL, DrainSettings};
 use crate::strategy::turn::ActorTurn;
 
 pub(crate) const COMMAND_STARTUP_TIME_SETTING: Setting = Setting {
@@ -61,8 +60,8 @@ pub(crate) const DELETE_EMPTYDIR_DATA_SETTING: Setting = Setting {
              nodes\", does not use this flag",
 };
 
-/// Returns the drain settings from the strategy's `kubectl drain` flags, or `None` if it does not run that command.
-/// Examples of `None` are tools that call the drain library and scripts that send evictions themselves.
+/// Returns the drain settings that result from a strategy's `kubectl drain` flags. Returns `None` if the strategy does
+/// not run that command, for example because it calls the drain library or sends evictions itself.
 pub fn kubectl_drain_settings(values: &SettingValues) -> Option<DrainSettings> {
     let has = |key| values.entry().settings.iter().any(|setting| setting.key == key);
     let by_script = has(DRAIN_METHOD_SETTING.key) && values.choice(DRAIN_METHOD_SETTING.key) == "requests";
@@ -75,12 +74,20 @@ pub fn kubectl_drain_settings(values: &SettingValues) -> Option<DrainSettings> {
     })
 }
 
-/// Returns `delay` if a script performs the drain (`drain_by = "requests"`), and zero for `kubectl drain`.
-pub(crate) fn delay_if_drain_is_scripted(drain_method: &str, delay: Dist) -> Dist {
-    if drain_method == "requests" { delay } else { Dist::Fixed(Span::ZERO) }
+/// Returns the settings of a drain that an operator runs: `kubectl drain`, or a script if `drain_by = "requests"`.
+pub(crate) fn operator_drain_settings(values: &SettingValues) -> DrainSettings {
+    let is_scripted = values.choice("drain_by") == "requests";
+    let script_delay = |key| if is_scripted { values.dist(key) } else { Dist::Fixed(Span::ZERO) };
+    DrainSettings {
+        timeout: Some(values.span("drain_timeout")).filter(|timeout| !timeout.is_zero()),
+        command_time: script_delay("command_time"),
+        retry_time: script_delay("retry_time"),
+        look: DELETION_POLL + script_delay("command_time").median(),
+        ..kubectl_drain_settings(values).unwrap_or_default()
+    }
 }
 
-/// The startup delay of a shell command. Holds the time of its first request while the command is starting.
+/// Tracks the startup delay of a shell command. Holds the time at which the delay ends, or `None` between commands.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct CommandStartupDelay(Option<Time>);
 
@@ -90,18 +97,17 @@ impl CommandStartupDelay {
     pub(crate) fn has_elapsed(&mut self, delay: Dist, turn: &mut ActorTurn<'_, '_>) -> bool {
         let now = turn.now();
         let at = *self.0.get_or_insert_with(|| now + turn.command_time(delay));
-        let through = now >= at;
-        if through {
+        let has_elapsed = now >= at;
+        if has_elapsed {
             self.0 = None;
         }
-        through
+        has_elapsed
     }
 
-    /// Registers a wake-up for the end of the startup delay. Returns whether a command is starting.
+    /// If a shell command is still starting, sets a timer for the end of its startup delay and returns true.
     pub(crate) fn register_wakeup(self, turn: &mut ActorTurn<'_, '_>) -> bool {
         if let Some(at) = self.0 {
-            turn.until(at);
-            turn.blocked(WaitReason::Pause);
+            turn.pause_until(at);
         }
         self.0.is_some()
     }

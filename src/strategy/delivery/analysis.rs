@@ -80,8 +80,8 @@ impl AnalysisThresholds {
         }
     }
 
-    /// Measures the error rate and latency of ReplicaSet `set` against these thresholds. `name` and `ordinal` (the
-    /// measurement's number within the rollout) select the random sample.
+    /// Measures the error rate and latency of ReplicaSet `set`, and compares them with these thresholds. The rollout's
+    /// `name` and the measurement's number `ordinal` seed the random request and error counts.
     pub fn measure(
         &self,
         app: AppId,
@@ -106,8 +106,8 @@ impl AnalysisThresholds {
     }
 }
 
-/// The configuration of an analysis, which is a series of measurements. Source: argo-rollouts `analysis/analysis.go`,
-/// `assessMetricStatus`.
+/// The configuration of a rollout analysis, which is a series of metric measurements. Source: argo-rollouts
+/// `analysis/analysis.go`, `assessMetricStatus`.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct AnalysisConfig {
     /// The error rate and latency thresholds that each measurement must meet.
@@ -135,7 +135,7 @@ pub fn series_check(values: &SettingValues) -> Result<(), String> {
     Ok(())
 }
 
-/// Minimum interval between a rollout's metric queries. Our choice, because query windows are whole seconds.
+/// Minimum interval between a rollout's metric queries. Chosen because a query covers whole seconds.
 const MIN_ROLLOUT_ANALYSIS_INTERVAL: Span = Span::secs(1);
 /// Delay before a measurement that returned no data is retried. Source: argo-rollouts `analysis.go`,
 /// `DefaultErrorRetryInterval`.
@@ -161,6 +161,15 @@ pub enum AnalysisStatus {
     Failed,
 }
 
+/// The ReplicaSet whose metrics a rollout analysis measures.
+#[derive(Clone, Copy)]
+pub(super) struct AnalyzedReplicaSet {
+    pub(super) app: AppId,
+    /// Identifies the rollout when random numbers are drawn for its measurements.
+    pub(super) name: Name,
+    pub(super) set: SetId,
+}
+
 impl RunningAnalysis {
     /// Starts a rollout's metric analysis, whose first measurement is due at `now`.
     pub fn new(now: Time) -> RunningAnalysis {
@@ -172,8 +181,8 @@ impl RunningAnalysis {
         }
     }
 
-    /// Takes a measurement if one is due and returns the analysis status. An `endless` (background) analysis can fail,
-    /// but never finishes successfully.
+    /// Takes a metric measurement of ReplicaSet `set` if one is due, and returns the status of the rollout analysis.
+    /// `ordinal` counts the rollout's measurements. An `endless` (background) analysis can fail, but never passes.
     pub fn look(
         &mut self,
         series: &AnalysisConfig,
@@ -182,11 +191,23 @@ impl RunningAnalysis {
         ordinal: &mut u64,
         turn: &ActorTurn<'_, '_>,
     ) -> AnalysisStatus {
+        self.advance(series, endless, AnalyzedReplicaSet { app, name, set }, ordinal, turn)
+    }
+
+    /// Implements [`RunningAnalysis::look`], whose tuple parameter is part of the released API.
+    pub(super) fn advance(
+        &mut self,
+        series: &AnalysisConfig,
+        endless: bool,
+        subject: AnalyzedReplicaSet,
+        ordinal: &mut u64,
+        turn: &ActorTurn<'_, '_>,
+    ) -> AnalysisStatus {
         if turn.now() < self.next_measurement_at {
             return AnalysisStatus::Open(self.next_measurement_at);
         }
         *ordinal += 1;
-        match series.bounds.measure(app, name, set, *ordinal, turn) {
+        match series.bounds.measure(subject.app, subject.name, subject.set, *ordinal, turn) {
             MeasurementResult::NoData => {
                 self.consecutive_errors += 1;
                 self.next_measurement_at = turn.now() + METRIC_QUERY_RETRY_DELAY;

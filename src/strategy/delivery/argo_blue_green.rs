@@ -3,7 +3,9 @@
 //!
 //! Source: argo-rollouts `rollout/bluegreen.go`, docs/features/bluegreen.md.
 
-use super::analysis::{AnalysisConfig, AnalysisStatus, MAX_ERRORS, MAX_P99, RunningAnalysis, WINDOW, series_check};
+use super::analysis::{
+    AnalysisConfig, AnalysisStatus, AnalyzedReplicaSet, MAX_ERRORS, MAX_P99, RunningAnalysis, WINDOW, series_check,
+};
 use super::argo_settings::{
     ABORT_SCALE_DOWN_DELAY_SETTING, ANALYSIS_ERROR_LIMIT_SETTING, ANALYSIS_FAILURE_LIMIT_SETTING,
     ANALYSIS_INTERVAL_SETTING, ANALYSIS_MEASUREMENTS_SETTING, ARGO_SCALE_DOWN_DELAY_SETTING,
@@ -139,7 +141,7 @@ pub(super) struct BlueGreenController {
 
 impl BlueGreenController {
     pub(super) fn new(request: &RolloutRequest, values: &SettingValues) -> BlueGreenController {
-        let is = BlueGreenSettings {
+        let settings = BlueGreenSettings {
             auto_promotion: values.flag("auto_promotion"),
             auto_promotion_delay: values.span("auto_promotion_after"),
             post_promotion_analysis: values.flag("post_analysis"),
@@ -152,7 +154,7 @@ impl BlueGreenController {
         BlueGreenController {
             request: request.clone(),
             name: Name::new("rollout").with(Name::new(&request.name)),
-            settings: is,
+            settings,
             command_ids: CommandIds::default(),
             write_queue: SerialWrites::default(),
             state: RolloutState::Idle,
@@ -212,7 +214,7 @@ impl BlueGreenController {
         let deployment = turn.seen.store().deployments().now(self.request.app);
         self.blue = deployment.sets[0];
         let template = deployment.template + 1;
-        // Pin the active Service to the old ReplicaSet before any new pods exist.
+        // Point the Service at the old (blue) ReplicaSet first, so that the new pods get no traffic when they start.
         self.send_command(DeliveryChange::Select(Some(self.blue)));
         self.send_command(DeliveryChange::Create { template });
         turn.orders.rollouts.push((self.request.app, RolloutStage::Began, 0));
@@ -267,8 +269,8 @@ impl BlueGreenController {
                 .analysis
                 .take()
                 .unwrap_or_else(|| RunningAnalysis::new(turn.now() + self.settings.analysis.bounds.window));
-            let of = (self.request.app, self.name, self.green);
-            let verdict = running.look(&self.settings.analysis, false, of, &mut self.measurement_count, turn);
+            let subject = AnalyzedReplicaSet { app: self.request.app, name: self.name, set: self.green };
+            let verdict = running.advance(&self.settings.analysis, false, subject, &mut self.measurement_count, turn);
             self.analysis = Some(running);
             match verdict {
                 AnalysisStatus::Open(next) => {
@@ -303,8 +305,8 @@ impl BlueGreenController {
 
 impl Actor for BlueGreenController {
     fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
-        let mut numbers = self.command_ids;
-        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
+        let mut command_ids = self.command_ids;
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut command_ids);
         while self.write_queue.is_free(&mut turn) {
             if !self.reconcile(&mut turn) {
                 if !matches!(self.state, RolloutState::Idle | RolloutState::Done) {
@@ -313,9 +315,7 @@ impl Actor for BlueGreenController {
                 break;
             }
         }
-        let wait = turn.wait;
-        self.command_ids = numbers;
-        wait
+        turn.finish(&mut self.command_ids)
     }
 
     fn api_rate(&self) -> (u32, u32) {

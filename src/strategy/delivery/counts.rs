@@ -16,8 +16,8 @@ pub struct ReplicaSetCounts {
     pub available: u32,
 }
 
-/// Returns a ReplicaSet's counts, and the next time at which one of its Ready pods reaches `min_ready` (`Time::NEVER`
-/// if none is waiting).
+/// Returns a ReplicaSet's desired and available replica counts, and when its next Ready pod will have been Ready for
+/// `min_ready` (`Time::NEVER` if no pod is waiting for that).
 pub fn count(app: AppId, set: SetId, min_ready: Span, seen: &ReportedState<'_>) -> (ReplicaSetCounts, Time) {
     let store = seen.store();
     let mut next = Time::NEVER;
@@ -34,53 +34,81 @@ pub fn count(app: AppId, set: SetId, min_ready: Span, seen: &ReportedState<'_>) 
     (ReplicaSetCounts { spec: store.sets().now(set).replicas, available }, next)
 }
 
-/// Returns the next scaling operation towards the `wanted` canary and stable counts, within the surge and
-/// unavailability limits. The result is whether to scale the canary (else the stable ReplicaSet) and its new count.
-/// Source: argo-rollouts `utils/replicaset/canary.go`, `CalculateReplicaCountsForBasicCanary`.
+/// The replica counts that a canary rollout scales its two ReplicaSets towards.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct TargetReplicas {
+    pub(super) canary: u32,
+    pub(super) stable: u32,
+}
+
+/// A rollout's `spec.replicas`, with its `maxSurge` and `maxUnavailable` in pods.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ScalingLimits {
+    pub(super) replicas: u32,
+    pub(super) surge: u32,
+    pub(super) unavailable: u32,
+}
+
+impl ScalingLimits {
+    /// Implements [`next_scaling_step`], whose tuple parameters are part of the released API.
+    pub(super) fn next_step(
+        self,
+        canary: ReplicaSetCounts,
+        stable: ReplicaSetCounts,
+        target: TargetReplicas,
+    ) -> Option<(bool, u32)> {
+        let room = (self.replicas + self.surge).saturating_sub(canary.spec + stable.spec);
+        if canary.spec < target.canary && room > 0 {
+            return Some((true, (canary.spec + room).min(target.canary)));
+        }
+        if stable.spec < target.stable && room > 0 {
+            return Some((false, (stable.spec + room).min(target.stable)));
+        }
+        // Pods that are already being scaled down do not count as available (Argo's `GetReplicasForScaleDown`).
+        let available_pods = canary.available.min(canary.spec) + stable.available.min(stable.spec);
+        let spare = available_pods.saturating_sub(self.replicas.saturating_sub(self.unavailable));
+        // Scale a ReplicaSet down only to its target. Below the target, its unavailable pods are still starting.
+        let scale_down = |replica_set: ReplicaSetCounts, target: u32| {
+            let unhealthy = replica_set.spec.saturating_sub(replica_set.available);
+            let removed = (unhealthy + spare).min(replica_set.spec.saturating_sub(target));
+            (removed > 0).then(|| replica_set.spec - removed)
+        };
+        let stable_step = scale_down(stable, target.stable).map(|replicas| (false, replicas));
+        stable_step.or_else(|| scale_down(canary, target.canary).map(|replicas| (true, replicas)))
+    }
+}
+
+/// Returns which ReplicaSet of a canary rollout to scale next (true for the canary, false for the stable one) and its
+/// new replica count. `wanted` holds the target counts of the canary and the stable ReplicaSet. Source: argo-rollouts
+/// `utils/replicaset/canary.go`, `CalculateReplicaCountsForBasicCanary`.
 pub fn next_scaling_step(
     (canary, stable): (ReplicaSetCounts, ReplicaSetCounts),
     wanted: (u32, u32),
     replicas: u32,
     (surge, unavailable): (u32, u32),
 ) -> Option<(bool, u32)> {
-    // Pods that are already being scaled down do not count as available (`GetReplicasForScaleDown`).
-    let capped = |of: ReplicaSetCounts| ReplicaSetCounts { available: of.available.min(of.spec), ..of };
-    let (canary, stable) = (capped(canary), capped(stable));
-    let room = (replicas + surge).saturating_sub(canary.spec + stable.spec);
-    if canary.spec < wanted.0 && room > 0 {
-        return Some((true, (canary.spec + room).min(wanted.0)));
-    }
-    if stable.spec < wanted.1 && room > 0 {
-        return Some((false, (stable.spec + room).min(wanted.1)));
-    }
-    let spare = (canary.available + stable.available).saturating_sub(replicas.saturating_sub(unavailable));
-    let fewer = |of: ReplicaSetCounts, wanted: u32| {
-        let unhealthy = of.spec.saturating_sub(of.available);
-        let gone = (unhealthy + spare).min(of.spec.saturating_sub(wanted));
-        (gone > 0).then(|| of.spec - gone)
-    };
-    // Scale down only a ReplicaSet above its target: the unavailable pods of a growing one are still starting.
-    if let Some(to) = fewer(stable, wanted.1) {
-        return Some((false, to));
-    }
-    fewer(canary, wanted.0).map(|to| (true, to))
+    let target = TargetReplicas { canary: wanted.0, stable: wanted.1 };
+    ScalingLimits { replicas, surge, unavailable }.next_step(canary, stable, target)
 }
 
-/// Returns the canary and stable replica counts that best approximate `weight` (in percent) without a traffic router.
-/// The total may exceed `replicas` by one if `surges`. For weights from 1 to 99, each ReplicaSet keeps at least one pod
-/// unless there is only one in total. Source: argo-rollouts `utils/replicaset/canary.go`,
+/// Returns the canary and stable replica counts that best approximate the canary `weight` (in percent) without a
+/// traffic router. If `surges` is true, the total may be `replicas + 1`. For weights from 1 to 99, each ReplicaSet
+/// keeps at least one pod unless there is only one in total. Source: argo-rollouts `utils/replicaset/canary.go`,
 /// `approximateWeightedCanaryStableReplicaCounts`.
 pub fn split(replicas: u32, weight: u32, surges: bool) -> (u32, u32) {
     let whole = weight == 0 || weight >= 100;
     let may_be_none = whole || (replicas == 1 && !surges);
-    // Candidate `(canary, total)` pairs list the larger canary count first, so that it wins a tie.
-    let (least, most) = (replicas * weight / 100, (replicas * weight).div_ceil(100));
+    // Round the canary's share of the replicas both ways. The larger count is tried first, so it wins a tie.
+    let (rounded_down, rounded_up) = (replicas * weight / 100, (replicas * weight).div_ceil(100));
     let totals = [(replicas, true), (replicas + 1, surges)].into_iter().filter(|(_, allowed)| *allowed);
-    let options = totals.flat_map(|(total, _)| [(most, total), (least, total)]);
+    let options = totals.flat_map(|(total, _)| [(rounded_up, total), (rounded_down, total)]);
     let keeps_both = |(canary, total): &(u32, u32)| may_be_none || (*canary > 0 && canary < total);
-    // Distance between a candidate's share of canary pods and the canary weight, in percentage points.
-    let off = |(canary, total): &(u32, u32)| f64::from((canary * 100).abs_diff(weight * total)) / f64::from(*total);
-    let nearest = options.filter(keeps_both).reduce(|best, next| if off(&next) < off(&best) { next } else { best });
+    // How far the canary's share of pods in a (canary, total) pair is from `weight`, in percentage points.
+    let weight_error =
+        |(canary, total): &(u32, u32)| f64::from((canary * 100).abs_diff(weight * total)) / f64::from(*total);
+    let nearest = options
+        .filter(keeps_both)
+        .reduce(|best, next| if weight_error(&next) < weight_error(&best) { next } else { best });
     nearest.map_or((0, replicas), |(canary, total)| (canary, total - canary))
 }
 
@@ -115,13 +143,13 @@ mod tests {
     ) -> ((u32, u32), u32, u32) {
         let (mut canary, mut stable) = (desired_and_available(0, 0), desired_and_available(replicas, replicas));
         let (mut fewest, mut most) = (replicas, replicas);
-        while let Some((of_canary, to)) =
+        while let Some((is_canary, to)) =
             next_scaling_step((canary, stable), target_counts, replicas, surge_and_unavailable)
         {
-            let of = if of_canary { &mut canary } else { &mut stable };
-            // Assume the worst case: removed pods disappear before new ones become available.
-            of.available = of.available.min(to);
-            of.spec = to;
+            let scaled = if is_canary { &mut canary } else { &mut stable };
+            // Assume the worst case for availability: removed pods are gone before any new pod becomes available.
+            scaled.available = scaled.available.min(to);
+            scaled.spec = to;
             fewest = fewest.min(canary.available + stable.available);
             most = most.max(canary.spec + stable.spec);
             canary.available = canary.spec;

@@ -138,8 +138,8 @@ enum CanaryPhase {
     Progressing,
     /// The primary Deployment is rolling out the new pod template.
     Promoting,
-    /// All traffic is back on the primary, and the canary is scaled down next. True after a promotion, false after a
-    /// rollback.
+    /// All traffic is back on the primary Deployment, and the canary is scaled down next. Holds true if the new version
+    /// was promoted, and false if it was rolled back.
     Finalising(bool),
     Done,
 }
@@ -162,7 +162,7 @@ struct Flagger {
 
 impl Flagger {
     fn new(request: &RolloutRequest, values: &SettingValues) -> Flagger {
-        let is = FlaggerSettings {
+        let settings = FlaggerSettings {
             interval: values.span("interval"),
             failed_check_threshold: values.count("threshold") as u32,
             step_weight: values.count("step_weight") as u32,
@@ -174,7 +174,7 @@ impl Flagger {
         Flagger {
             request: request.clone(),
             name: Name::new("rollout").with(Name::new(&request.name)),
-            settings: is,
+            settings,
             command_ids: CommandIds::default(),
             write_queue: SerialWrites::default(),
             phase: CanaryPhase::Initialized,
@@ -191,7 +191,8 @@ impl Flagger {
         self.write_queue.write(Command::Deliver(self.request.app, delivery));
     }
 
-    /// Returns Flagger's check schedule, whose random offset stands for the controller's start time.
+    /// Returns the times at which Flagger checks the canary. The first is random, because Flagger's start time is
+    /// unknown.
     fn analysis_poll_schedule(&self, turn: &ActorTurn<'_, '_>) -> Poll {
         let mut draw = turn.seen.draw(Purpose::Analysis, self.name, 0);
         Poll { phase: Time::ZERO + draw.span_below(self.settings.interval), period: self.settings.interval }
@@ -207,7 +208,8 @@ impl Flagger {
     fn reconcile(&mut self, turn: &mut ActorTurn<'_, '_>) {
         match self.phase {
             CanaryPhase::Initialized if turn.now() >= self.request.at => {
-                // Give the canary the next pod template revision. The primary moves to that revision on promotion.
+                // The canary gets the next pod template revision, which the primary Deployment adopts when it is
+                // promoted.
                 let template = turn.seen.store().deployments().now(self.request.app).template + 1;
                 self.send_command(DeliveryChange::Create { template });
                 turn.orders.rollouts.push((self.request.app, RolloutStage::Began, 0));
@@ -216,14 +218,13 @@ impl Flagger {
             CanaryPhase::Initialized | CanaryPhase::Creating | CanaryPhase::Done => {}
             CanaryPhase::Progressing => self.advance_canary(turn),
             CanaryPhase::Promoting => self.advance_promotion(turn),
-            CanaryPhase::Finalising(sound) => {
+            CanaryPhase::Finalising(is_promoted) => {
                 self.send_command(DeliveryChange::Scale { set: self.canary, replicas: 0 });
-                self.write_queue.end(match sound {
-                    true => Ok(()),
-                    false => Err(format!("Flagger rolled back {}", self.request.name)),
-                });
-                if sound {
+                if is_promoted {
+                    self.write_queue.end(Ok(()));
                     turn.orders.rollouts.push((self.request.app, RolloutStage::Completed, 100));
+                } else {
+                    self.write_queue.end(Err(format!("Flagger rolled back {}", self.request.name)));
                 }
                 self.phase = CanaryPhase::Done;
             }
@@ -274,14 +275,8 @@ impl Flagger {
 
     fn canary_metrics_pass(&mut self, turn: &ActorTurn<'_, '_>) -> bool {
         self.measurement_count += 1;
-        let finding = self.settings.metric_thresholds.measure(
-            self.request.app,
-            self.name,
-            self.canary,
-            self.measurement_count,
-            turn,
-        );
-        finding == MeasurementResult::Passed
+        let (thresholds, app) = (self.settings.metric_thresholds, self.request.app);
+        thresholds.measure(app, self.name, self.canary, self.measurement_count, turn) == MeasurementResult::Passed
     }
 
     fn advance_promotion(&mut self, turn: &mut ActorTurn<'_, '_>) {
@@ -319,15 +314,15 @@ impl Flagger {
         self.weight = 0;
         self.send_command(DeliveryChange::Weigh { set: self.canary, percent: 0 });
         self.phase = CanaryPhase::Finalising(false);
-        // Scale the canary to 0 now rather than at the next interval.
+        // Reconcile again at once, so that the canary is scaled to 0 now rather than at Flagger's next interval.
         self.reconcile(turn);
     }
 }
 
 impl Actor for Flagger {
     fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
-        let mut numbers = self.command_ids;
-        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
+        let mut command_ids = self.command_ids;
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut command_ids);
         let ticks = self.analysis_poll_schedule(&turn);
         if self.write_queue.is_free(&mut turn) {
             if self.phase == CanaryPhase::Creating {
@@ -339,14 +334,10 @@ impl Actor for Flagger {
             let _ = self.write_queue.is_free(&mut turn);
         }
         if self.phase != CanaryPhase::Done {
-            let first =
-                if self.phase == CanaryPhase::Initialized { self.request.at.max(turn.now()) } else { turn.now() };
-            let next = if first > turn.now() { ticks.from(first) } else { ticks.after(turn.now()) };
-            turn.until(next);
+            let awaits_start = self.phase == CanaryPhase::Initialized && self.request.at > turn.now();
+            turn.until(if awaits_start { ticks.from(self.request.at) } else { ticks.after(turn.now()) });
         }
-        let wait = turn.wait;
-        self.command_ids = numbers;
-        wait
+        turn.finish(&mut self.command_ids)
     }
 
     fn boxed_clone(&self) -> Box<dyn Actor> {

@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 
 use crate::base::{Span, Time};
-use crate::strategy::actor::Poll;
 use crate::strategy::turn::ActorTurn;
+use crate::strategy::wait::Poll;
 use crate::world::messages::command::Command;
 use crate::world::messages::reported::WatchedState;
 use crate::world::store::ApiError;
@@ -40,7 +40,8 @@ impl SerialWrites {
         self.rollout_result = Some(how);
     }
 
-    /// Handles the response to the current API write and sends the next one. Returns true if none is left.
+    /// Handles the response to the API write in flight, and sends the next queued write. Returns true if the queue is
+    /// empty.
     pub fn is_free(&mut self, turn: &mut ActorTurn<'_, '_>) -> bool {
         if let Some(order) = self.in_flight_command_id {
             let Some(answer) = turn.answer(order) else { return false };

@@ -3,10 +3,9 @@
 use super::DrainError;
 use super::settings::DrainSettings;
 use crate::base::{Span, Time};
-use crate::strategy::actor::{Poll, WaitReason};
 use crate::strategy::checks::annotations::DisruptionProtection;
 use crate::strategy::turn::ActorTurn;
-use crate::strategy::wait::WakeupSet;
+use crate::strategy::wait::{Poll, WaitReason, WakeupSet};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::command::Command;
 use crate::world::messages::reported::{ReportedState, WatchedState};
@@ -15,8 +14,8 @@ use crate::world::store::{ApiError, NodeReady, Revision};
 #[derive(Clone, Debug)]
 pub(super) struct EvictionTask {
     pub(super) pod: PodId,
-    /// Time of the first eviction attempt, from which retry intervals are counted. A retry that runs as a separate
-    /// shell command is sent later, by that command's startup delay.
+    /// Time of the pod's first eviction attempt. Retries are due at multiples of the retry interval from then; a drain
+    /// script sends each one later, by the startup delay of its shell command.
     pub(super) first_attempt_at: Time,
     /// Number of rejected retries, including those that the simulator skipped because nothing had changed.
     pub(super) retries: u64,
@@ -27,11 +26,11 @@ pub(super) struct EvictionTask {
     pub(super) poll_times: CachedEvictionPollTimes,
 }
 
-/// Cached poll times of one pod's eviction task. A drain wakes up for each of its pods, and the cache saves the other
-/// pods' tasks from recomputing theirs.
+/// The upcoming poll times of one pod's eviction task. They are cached because a drain checks all of its tasks whenever
+/// one of them wakes it.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct CachedEvictionPollTimes {
-    /// First poll time since the pod's eviction task last ran.
+    /// Time of the eviction task's next poll, computed when the task last ran.
     next_poll: Time,
     /// Time of the eviction task's first poll at or after the drain's deadline.
     deadline_poll: Time,
@@ -43,7 +42,7 @@ pub(super) enum EvictionState {
     AwaitingNonCriticalPods,
     /// An annotation delays the pod's eviction until the annotation expires or the pod is deleted directly.
     ProtectedByAnnotation(DisruptionProtection),
-    /// The shell command that evicts the pod has started, and sends its request at `send_at`.
+    /// A script is starting the kubectl command that evicts the pod. The eviction request is sent at `send_at`.
     StartingCommand {
         send_at: Time,
     },
@@ -123,10 +122,10 @@ impl EvictionTask {
         turn: &mut ActorTurn<'_, '_>,
     ) {
         let now = turn.now();
-        if let EvictionState::RequestInFlight { command_id: order, sent_at: asked, seen_revision: known } = self.state
+        if let EvictionState::RequestInFlight { command_id: order, sent_at, seen_revision } = self.state
             && let Some(result) = turn.answer(order)
         {
-            self.state = self.state_after_response(result, asked, known, now);
+            self.state = self.state_after_response(result, sent_at, seen_revision, now);
         }
         match self.state {
             EvictionState::ProtectedByAnnotation(_) if self.is_pod_gone => self.state = EvictionState::Finished(None),
@@ -145,14 +144,14 @@ impl EvictionTask {
             EvictionState::BlockedByPdb { .. } if now >= self.bypass_pdb_at => {
                 self.state = evict_or_delete_pod(self.pod, true, settings, turn)
             }
-            EvictionState::BlockedByPdb { sent_at: asked, seen_revision: known } => {
+            EvictionState::BlockedByPdb { sent_at, seen_revision } => {
                 let poll = self.retry_schedule(settings);
-                if now > asked && poll.ticks_at(now) && self.is_within_drain_attempt(settings, now) {
+                if now > sent_at && poll.ticks_at(now) && self.is_within_drain_attempt(settings, now) {
                     self.retries = poll.passed(now);
                     if now >= deadline {
                         self.retries = self.retries.saturating_sub(1);
                         self.state = EvictionState::Finished(Some(DrainError::Refused(self.pod)));
-                    } else if eviction_response_may_differ(turn.seen, known) {
+                    } else if eviction_response_may_differ(turn.seen, seen_revision) {
                         let script = turn.command_time(settings.retry_time);
                         self.state = match turn.command_time(settings.command_time) + script {
                             Span::ZERO => evict_or_delete_pod(self.pod, settings.past_budgets, settings, turn),
@@ -210,9 +209,9 @@ impl EvictionTask {
         cluster_view: &ReportedState<'_>,
     ) -> Time {
         let Some(skip) = settings.skip_wait else { return Time::NEVER };
-        let silent = cluster_view.node(node).is_some_and(|object| object.ready == NodeReady::Unknown);
+        let is_unreachable = cluster_view.node(node).is_some_and(|object| object.ready == NodeReady::Unknown);
         let deleting = cluster_view.pod(self.pod).and_then(|object| object.deleting);
-        match (deleting, silent || !skip.unreachable) {
+        match (deleting, is_unreachable || !skip.unreachable) {
             (Some(since), true) => since + skip.after,
             (Some(_) | None, _) => Time::NEVER,
         }
@@ -226,9 +225,9 @@ impl EvictionTask {
         }
     }
 
-    /// Registers when this pod's eviction task next runs: normally at the first poll after a cluster change. A change
-    /// already seen between two polls is not notified again, so it needs a timer for the next poll. Another timer
-    /// covers the poll that detects the drain's deadline.
+    /// Registers when this pod's eviction task runs next, which is normally the first poll after a cluster change. Sets
+    /// timers for two more polls: the next one if the cluster has already changed, and the first one after the drain's
+    /// deadline.
     #[inline]
     pub(super) fn register_wakeups(
         &self,
@@ -254,21 +253,19 @@ impl EvictionTask {
             EvictionState::AwaitingNonCriticalPods
             | EvictionState::RequestInFlight { .. }
             | EvictionState::Finished(_) => return,
-            EvictionState::BlockedByPdb { seen_revision: known, .. } => {
+            EvictionState::BlockedByPdb { seen_revision, .. } => {
                 wakeups.add_wait_reason(WaitReason::BudgetSpent { pod: self.pod });
                 wakeups.wake_no_later_than(self.bypass_pdb_at);
                 wakeups.wake_on_change(self.retry_schedule(settings), WatchedState::Anything);
-                (self.retry_schedule(settings), eviction_response_may_differ(cluster_view, known))
+                (self.retry_schedule(settings), eviction_response_may_differ(cluster_view, seen_revision))
             }
             EvictionState::Terminating { since } => {
                 let poll = deletion_poll_schedule(since, settings);
                 wakeups.add_wait_reason(WaitReason::Terminating { pod: self.pod });
                 wakeups.wake_on_change(poll, WatchedState::End(self.pod));
                 if let Some(skip) = settings.skip_wait {
-                    wakeups.wake_no_later_than(
-                        poll.from(self.stop_waiting_for_pod_at(node, settings, cluster_view))
-                            .max(poll.after(cluster_view.now)),
-                    );
+                    let gives_up_at = self.stop_waiting_for_pod_at(node, settings, cluster_view);
+                    wakeups.wake_no_later_than(poll.from(gives_up_at).max(poll.after(cluster_view.now)));
                     if skip.unreachable {
                         wakeups.wake_on_change(poll, WatchedState::Machines);
                     }
@@ -276,13 +273,8 @@ impl EvictionTask {
                 (poll, self.final_state_if_polled_now(cluster_view).is_some())
             }
         };
-        let next = || {
-            if self.poll_times.next_poll > cluster_view.now {
-                self.poll_times.next_poll
-            } else {
-                poll.after(cluster_view.now)
-            }
-        };
+        let cached_poll = self.poll_times.next_poll;
+        let next = || if cached_poll > cluster_view.now { cached_poll } else { poll.after(cluster_view.now) };
         wakeups.wake_no_later_than(if deadline > cluster_view.now { self.poll_times.deadline_poll } else { next() });
         if has_changed {
             wakeups.wake_no_later_than(self.next_poll_in_drain_attempt(settings, next()));
@@ -301,11 +293,8 @@ pub(super) fn evict_or_delete_pod(
     let shorter = settings.grace_max.filter(|most| own > *most);
     let grace = forced.or(settings.grace).or(shorter);
     let order = turn.give(if bypass_pdbs { Command::Delete { pod, grace } } else { Command::Evict { pod, grace } });
-    EvictionState::RequestInFlight {
-        command_id: order,
-        sent_at: turn.now(),
-        seen_revision: turn.seen.store().revision(),
-    }
+    let seen_revision = turn.seen.store().revision();
+    EvictionState::RequestInFlight { command_id: order, sent_at: turn.now(), seen_revision }
 }
 
 fn deletion_poll_schedule(since: Time, settings: &DrainSettings) -> Poll {

@@ -1,8 +1,8 @@
 //! Sends a batch of node commands at once and collects their responses.
 
 use crate::base::{Collect, Span};
-use crate::strategy::actor::{Poll, WaitReason};
 use crate::strategy::turn::ActorTurn;
+use crate::strategy::wait::{Poll, WaitReason};
 use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
 use crate::world::messages::reported::WatchedState;
@@ -60,10 +60,8 @@ impl CommandBatch {
         if let (Some(error), false) = (self.last_error, retry_failures) {
             return Some(Err(error));
         }
-        // Do not retry while the API server is unreachable.
-        let again =
-            turn.now() > self.last_sent_at && self.retry_schedule().ticks_at(turn.now()) && turn.seen.api.is_ok();
-        let due = !self.started || again;
+        let is_retry_due = turn.now() > self.last_sent_at && self.retry_schedule().ticks_at(turn.now());
+        let due = !self.started || is_retry_due && turn.seen.api.is_ok();
         if due && !self.unsent.is_empty() {
             (self.started, self.last_sent_at, self.last_error) = (true, turn.now(), None);
             for command in std::mem::take(&mut self.unsent) {
@@ -77,7 +75,6 @@ impl CommandBatch {
         Poll { phase: self.last_sent_at, period: NODE_COMMAND_RETRY_DELAY }
     }
 
-    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn register_wakeups(&self, turn: &mut ActorTurn<'_, '_>) {
         if !self.unsent.is_empty() {
             turn.blocked(WaitReason::ApiSilent);

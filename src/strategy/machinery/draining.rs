@@ -9,7 +9,7 @@ use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
 use crate::world::store::ApiError;
 
-/// Drain options missing from the public `Plan`: annotations that block eviction, and a timeout per node group.
+/// Drain options that only built-in strategies use, and that the public `Plan` therefore lacks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ExtraDrainOptions {
     pub(super) honored_annotations: HonoredAnnotations,
@@ -63,8 +63,7 @@ impl DrainInProgress {
         let drained = self.drain.step(turn)?;
         let label = &turn.seen.instance(node).label;
         if drained.retries429 > 0 {
-            let text = drained.told(label);
-            turn.remark(text);
+            turn.remark(drained.told(label));
         }
         let Some(text) = drained.failure(label, turn.seen) else { return Some(Ok(())) };
         if self.is_force_deleting || (failed_only_by_timeout(&drained) && drain_config.on_deadline == OnDeadline::GoOn)
@@ -76,7 +75,7 @@ impl DrainInProgress {
             OnDeadline::Force(wait) if failed_only_by_timeout(&drained) => {
                 turn.remark(format!("deleting the remaining pods, bypassing PodDisruptionBudgets: {text}"));
                 self.force_delete_pods(node, drain_config.how, wait);
-                // Start deleting the remaining pods immediately.
+                // Send the delete requests for the remaining pods now, rather than at the drain's next wake-up.
                 self.drain.step(turn).map(|_| Ok(()))
             }
             OnDeadline::Uncordon => {
@@ -96,7 +95,6 @@ impl DrainInProgress {
         self.drain = drain::Drain::of_cordoned(node, settings);
     }
 
-    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn register_wakeups(&self, turn: &mut ActorTurn<'_, '_>) {
         if self.uncordon_after_failure.is_none() {
             self.drain.arm(turn);
@@ -105,13 +103,13 @@ impl DrainInProgress {
 }
 
 fn classify_drain_failure(text: String, drained: &DrainResult) -> DrainFailure {
-    let settled = |error: &DrainError| {
+    let is_permanent = |error: &DrainError| {
         error.is_filter_rejection() || matches!(error, DrainError::Evict(_, ApiError::SeveralBudgets))
     };
-    DrainFailure { message: text, retry_is_futile: drained.errors.iter().all(settled) }
+    DrainFailure { message: text, retry_is_futile: drained.errors.iter().all(is_permanent) }
 }
 
 fn failed_only_by_timeout(drained: &DrainResult) -> bool {
-    let late = |error: &DrainError| matches!(error, DrainError::Refused(_) | DrainError::Terminating(_));
-    !drained.errors.is_empty() && drained.errors.iter().all(late)
+    let is_timeout = |error: &DrainError| matches!(error, DrainError::Refused(_) | DrainError::Terminating(_));
+    !drained.errors.is_empty() && drained.errors.iter().all(is_timeout)
 }

@@ -7,15 +7,15 @@
 use super::parts::WATCH_POLL;
 use super::plan::Rollout;
 use crate::base::{Span, Time};
-use crate::strategy::actor::{Poll, WaitReason};
 use crate::strategy::turn::ActorTurn;
+use crate::strategy::wait::{Poll, WaitReason};
 use crate::world::ids::AppId;
 use crate::world::messages::command::Command;
 use crate::world::messages::reported::{ReportedState, WatchedState};
 use crate::world::spec::{PodController, RolloutKind};
 
-/// Delay before a failed restart request is retried, as if the operator reran the command. Estimate.
-const ROLLOUT_RESTART_RETRY_DELAY: Span = Span::secs(5);
+/// Delay before the simulated operator reruns a failed `kubectl rollout restart`. Estimate.
+pub(in crate::strategy) const ROLLOUT_RESTART_RETRY_DELAY: Span = Span::secs(5);
 
 #[derive(Clone, Debug)]
 pub(super) struct RolloutInProgress {
@@ -76,7 +76,6 @@ impl RolloutInProgress {
         }
     }
 
-    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn register_wakeups(&self, turn: &mut ActorTurn<'_, '_>) {
         match self.state {
             RolloutState::SendRestartAt(at) => turn.until(at),
@@ -110,18 +109,19 @@ pub(in crate::strategy) enum RolloutWait {
 impl RolloutWait {
     pub(in crate::strategy) fn describe(self, name: &str) -> String {
         match self {
-            RolloutWait::Updating { updated, desired: wanted } => {
-                format!("rollout of {name}: {updated} of {wanted} pods are updated")
+            RolloutWait::Updating { updated, desired } => {
+                format!("rollout of {name}: {updated} of {desired} pods are updated")
             }
             RolloutWait::OldPods(old) => format!("rollout of {name}: {old} old pod(s) still running"),
-            RolloutWait::Starting { available, desired: wanted } => {
-                format!("rollout of {name}: {available} of {wanted} updated pods are available")
+            RolloutWait::Starting { available, desired } => {
+                format!("rollout of {name}: {available} of {desired} updated pods are available")
             }
         }
     }
 }
 
 /// Counts of a workload's non-terminating pods, as in the status of its Deployment, StatefulSet or DaemonSet.
+#[derive(Default)]
 pub(in crate::strategy) struct RolloutCounts {
     /// Number of pods created from the workload's newest pod template.
     pub(in crate::strategy) updated: u32,
@@ -136,15 +136,8 @@ pub(in crate::strategy) struct RolloutCounts {
 
 impl RolloutCounts {
     pub(in crate::strategy) fn count_pods_of(app: AppId, cluster_view: &ReportedState<'_>) -> RolloutCounts {
-        let (store, next_available) = (cluster_view.store(), Time::NEVER);
-        let mut counts = RolloutCounts {
-            updated: 0,
-            old: 0,
-            ready: 0,
-            available: 0,
-            updated_available: 0,
-            next_available_at: next_available,
-        };
+        let store = cluster_view.store();
+        let mut counts = RolloutCounts { next_available_at: Time::NEVER, ..RolloutCounts::default() };
         for pod in store.pods_of(app).iter().map(|pod| store.pods().now(*pod)).filter(|pod| pod.is_live()) {
             let is_newest = store.sets().now(pod.set).template == store.deployments().now(app).template;
             let since = pod.ready_since + cluster_view.spec.apps[app].rollout.min_ready;
@@ -171,14 +164,14 @@ pub(in crate::strategy) fn rollout_status(app: AppId, cluster_view: &ReportedSta
     }
     let RolloutCounts { updated, old, updated_available: available, .. } =
         RolloutCounts::count_pods_of(app, cluster_view);
-    // The pods below a StatefulSet's partition keep the old template.
-    let held = if workload.is_stateful() { workload.rollout.partition.min(object.replicas) } else { 0 };
-    let wanted = cluster_view.pods_wanted(app) - held;
+    // A StatefulSet's rollout leaves the pods with an ordinal below its partition at the old pod template.
+    let below_partition = if workload.is_stateful() { workload.rollout.partition.min(object.replicas) } else { 0 };
+    let desired = cluster_view.pods_wanted(app) - below_partition;
     Some(match () {
         () if object.stalls => RolloutStatus::ProgressDeadlineExceeded,
-        () if updated < wanted => RolloutStatus::InProgress(RolloutWait::Updating { updated, desired: wanted }),
-        () if old > held => RolloutStatus::InProgress(RolloutWait::OldPods(old)),
-        () if available < wanted => RolloutStatus::InProgress(RolloutWait::Starting { available, desired: wanted }),
+        () if updated < desired => RolloutStatus::InProgress(RolloutWait::Updating { updated, desired }),
+        () if old > below_partition => RolloutStatus::InProgress(RolloutWait::OldPods(old)),
+        () if available < desired => RolloutStatus::InProgress(RolloutWait::Starting { available, desired }),
         () => RolloutStatus::Complete,
     })
 }

@@ -35,8 +35,8 @@ struct IdleActor;
 
 impl Actor for IdleActor {
     fn act(&mut self, seen: &ReportedState<'_>, _: &[CommandResponse], orders: &mut Orders) -> Wakeups {
-        // The simulation runs on for `spec.tail` after a strategy ends. This idle strategy therefore ends that long
-        // before the simulated time limit.
+        // After a strategy ends, the simulation observes the cluster for another `spec.tail`. End early enough for that
+        // to fit within the simulated time limit, `spec.horizon`.
         let end = Time::ZERO + seen.spec.horizon.saturating_sub(seen.spec.tail);
         if seen.now >= end {
             orders.ended = Some(Ok(()));
@@ -61,9 +61,9 @@ mod tests {
     fn no_upgrade_strategy_issues_no_commands_and_ends_before_the_time_limit() {
         let mut spec = cluster_spec(1, 1);
         (spec.horizon, spec.tail) = (Span::secs(100), Span::secs(30));
-        let mut stage = Harness::new(spec, Box::new(IdleActor));
-        stage.run_until(time_at_secs(1_000));
-        assert_eq!(stage.outcome, Some((time_at_secs(70), Ok(()))));
-        assert_eq!(stage.transcript().lines().count(), 1, "{}", stage.transcript());
+        let mut harness = Harness::new(spec, Box::new(IdleActor));
+        harness.run_until(time_at_secs(1_000));
+        assert_eq!(harness.outcome, Some((time_at_secs(70), Ok(()))));
+        assert_eq!(harness.transcript().lines().count(), 1);
     }
 }

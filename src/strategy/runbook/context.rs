@@ -1,17 +1,15 @@
 //! The context of a running runbook command: the cluster, the state of the operator's tools, and terminal output.
 
-use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::sync::Arc;
 
-use super::cluster::{DEFAULT_NAMESPACE, NodeNameIndex, WorkloadName, node_name};
-use super::syntax::Runbook;
-use super::tools::{KopsState, NodePackages, SavedEtcdSnapshot};
+use super::cluster::{DEFAULT_NAMESPACE, WorkloadName, node_name};
+use super::side_effects::CommandSideEffects;
 use crate::base::{Collect, Id, IntOrPercent, Span, Time};
 use crate::engine::Dist;
-use crate::strategy::actor::{Poll, WaitReason};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::turn::ActorTurn;
+use crate::strategy::wait::{Poll, WaitReason};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::fact::{StepPhase, UpgradeUnit};
 use crate::world::messages::reported::WatchedState;
@@ -24,8 +22,7 @@ const TABLE_COLUMN_GAP_SPACES: usize = 3;
 
 #[derive(Debug)]
 pub(super) struct RunbookConfig {
-    pub(super) runbook: Arc<Runbook>,
-    /// The runbook's name in messages.
+    /// The runbook's file name, as printed in error messages.
     pub(super) file: String,
     /// The Kubernetes name of each workload, indexed by workload ID. If empty, the scenario's workload names are used.
     pub(super) workloads: Vec<WorkloadName>,
@@ -37,25 +34,6 @@ pub(super) struct RunbookConfig {
     pub(super) kops_release: &'static str,
     pub(super) kops_max_surge: Option<IntOrPercent>,
     pub(super) kops_max_unavailable: Option<IntOrPercent>,
-}
-
-/// State outside the simulated cluster that earlier runbook commands have changed, such as installed packages and saved
-/// snapshots. Commands are identified by their index in the runbook's log.
-#[derive(Clone, Debug, Default)]
-pub(super) struct CommandSideEffects {
-    pub(super) nodes: Arc<NodeNameIndex>,
-    /// The last command that cordoned each node.
-    pub(super) cordoned_by: BTreeMap<NodeId, usize>,
-    /// For each node whose kubelet has not restarted since a package install, the index of the installing command.
-    pub(super) kubelets_awaiting_restart: BTreeMap<NodeId, usize>,
-    /// The first kubelet minor-version change on an undrained node, as (index in the runbook's command log, node).
-    pub(super) undrained_upgrade: Option<(usize, NodeId)>,
-    pub(super) reboot_requested_at: BTreeMap<NodeId, Time>,
-    pub(super) packages: BTreeMap<NodeId, NodePackages>,
-    pub(super) snapshots: Vec<SavedEtcdSnapshot>,
-    pub(super) kops: Option<KopsState>,
-    /// The upgrade phase that the current command has reported.
-    pub(super) phase: Option<(UpgradeUnit, StepPhase)>,
 }
 
 /// A command's non-zero exit.
@@ -123,7 +101,7 @@ pub(super) type CommandStartResult = Result<Option<Box<dyn RunningCommand>>, Com
 
 /// The remaining work of a command that takes simulated time.
 pub(super) trait RunningCommand: BoxedCommandClone + Debug + Send + Sync {
-    /// Advances the command. Returns its exit result, or registers its wake-up conditions and returns `None`.
+    /// Continues the runbook command. Returns its exit result, or `None` after registering when to continue again.
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult>;
 }
 
@@ -151,10 +129,9 @@ pub(super) fn continue_command(task: impl RunningCommand + 'static) -> CommandSt
 
 /// The inputs and outputs of one call to a running runbook command.
 pub(super) struct CommandContext<'c, 'a, 'r> {
-    pub(super) actor_context: &'c mut ActorTurn<'a, 'r>,
+    pub(super) turn: &'c mut ActorTurn<'a, 'r>,
     pub(super) config: &'c RunbookConfig,
     pub(super) state: &'c mut CommandSideEffects,
-    /// The command's index in the runbook's log.
     pub(super) log_index: usize,
     pub(super) output: &'c mut Arc<String>,
 }
@@ -179,42 +156,42 @@ impl CommandContext<'_, '_, '_> {
 
     /// Fails as kubectl does if the API server does not respond.
     pub(super) fn require_api_available(&self) -> CommandExitResult {
-        self.actor_context.seen.api.map_err(CommandError::from_api_error)
+        self.turn.seen.api.map_err(CommandError::from_api_error)
     }
 
-    /// Reports the upgrade phase that the command is in, until it ends or reports another.
+    /// Shows `unit` in upgrade phase `phase` in the report's timeline, until the runbook command exits or enters
+    /// another phase.
     pub(super) fn enter_phase(&mut self, unit: UpgradeUnit, phase: StepPhase) {
         if self.state.phase != Some((unit, phase)) {
             self.leave_phase();
             self.state.phase = Some((unit, phase));
-            self.actor_context.begin(unit, phase);
+            self.turn.begin(unit, phase);
         }
     }
 
     pub(super) fn leave_phase(&mut self) {
         if let Some((unit, phase)) = self.state.phase.take() {
-            self.actor_context.end(unit, phase);
+            self.turn.end(unit, phase);
         }
     }
 
     /// Returns whether time `at` has been reached. If not, schedules a wake-up of the command for that time.
     pub(super) fn sleep_until(&mut self, at: Time) -> bool {
-        let has_reached = self.actor_context.now() >= at;
+        let has_reached = self.turn.now() >= at;
         if !has_reached {
-            self.actor_context.until(at);
-            self.actor_context.blocked(WaitReason::Pause);
+            self.turn.pause_until(at);
         }
         has_reached
     }
 
     /// Keeps a runbook command waiting for a cluster change and reports `reason`. Returns false after the timeout.
     pub(super) fn keep_waiting(&mut self, poll_schedule: PollSchedule, reason: WaitReason) -> bool {
-        let waits = self.actor_context.now() < poll_schedule.deadline;
+        let waits = self.turn.now() < poll_schedule.deadline;
         if waits {
             self.enter_phase(UpgradeUnit::Cluster, StepPhase::Gate);
-            self.actor_context.poll(poll_schedule.poll, WatchedState::Anything);
-            self.actor_context.until(poll_schedule.deadline);
-            self.actor_context.blocked(reason);
+            self.turn.poll(poll_schedule.poll, WatchedState::Anything);
+            self.turn.until(poll_schedule.deadline);
+            self.turn.blocked(reason);
         }
         waits
     }
@@ -222,7 +199,7 @@ impl CommandContext<'_, '_, '_> {
 
 impl<'c, 'a, 'r> CommandContext<'c, 'a, 'r> {
     pub(super) fn node_name(&self, node: NodeId) -> &'r str {
-        node_name(node, self.actor_context.seen)
+        node_name(node, self.turn.seen)
     }
 
     pub(super) fn namespace_of(&self, app: AppId) -> &'c str {
@@ -232,23 +209,22 @@ impl<'c, 'a, 'r> CommandContext<'c, 'a, 'r> {
 
     pub(super) fn workload_name(&self, app: AppId) -> String {
         let named = self.config.workloads.get(app.index()).map(|workload| &workload.name);
-        named.unwrap_or(&self.actor_context.seen.spec.apps[app].name).clone()
+        named.unwrap_or(&self.turn.seen.spec.apps[app].name).clone()
     }
 
     pub(super) fn workload_of(&self, pod: PodId) -> AppId {
-        self.actor_context.seen.store().pods().app(pod)
+        self.turn.seen.store().pods().app(pod)
     }
 
     /// Returns a pod's name: its workload's name plus a number. A single pod without a controller has no number.
     pub(super) fn pod_name(&self, pod: PodId) -> String {
-        let (seen, app) = (self.actor_context.seen, self.workload_of(pod));
+        let (seen, app) = (self.turn.seen, self.workload_of(pod));
         let workload = &seen.spec.apps[app];
         let label = seen.store().pod_label(pod, seen.spec);
         let is_single = workload.keeper == PodController::Nobody && workload.replicas == 1;
         self.workload_name(app) + if is_single { "" } else { &label[workload.name.len()..] }
     }
 
-    /// A pod's name as `NAMESPACE/NAME`.
     pub(super) fn qualified_pod_name(&self, pod: PodId) -> String {
         format!("{}/{}", self.namespace_of(self.workload_of(pod)), self.pod_name(pod))
     }

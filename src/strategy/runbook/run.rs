@@ -3,9 +3,8 @@
 use std::sync::Arc;
 
 use super::cluster::{control_plane_nodes, node_name};
-use super::context::{
-    CommandContext, CommandError, CommandExitResult, CommandSideEffects, RunbookConfig, RunningCommand,
-};
+use super::context::{CommandContext, CommandError, CommandExitResult, RunbookConfig, RunningCommand};
+use super::side_effects::CommandSideEffects;
 use super::syntax::{Runbook, RunbookStep};
 use super::{KOPS_RELEASE_KEY, KOPS_SPEC_SETTING_KEYS, RUNBOOK_FILE_SETTING_KEY, WorkloadName, tools};
 use crate::base::Time;
@@ -24,6 +23,7 @@ use crate::world::messages::reported::ReportedState;
 /// A simulated operator who executes a runbook (a shell script of upgrade commands), one command at a time.
 #[derive(Clone, Debug)]
 pub struct RunbookRun {
+    runbook: Arc<Runbook>,
     config: Arc<RunbookConfig>,
     command_ids: CommandIds,
     step: usize,
@@ -62,14 +62,12 @@ pub(crate) struct RunbookFailure {
 
 impl Actor for RunbookRun {
     fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
-        let mut numbers = self.command_ids;
-        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
+        let mut command_ids = self.command_ids;
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut command_ids);
         if !waits_for_start(self.config.start_delay, &mut turn) {
             turn.orders.ended = self.advance(&mut turn);
         }
-        let wait = turn.wait;
-        self.command_ids = numbers;
-        wait
+        turn.finish(&mut self.command_ids)
     }
 
     fn api_rate(&self) -> (u32, u32) {
@@ -80,7 +78,7 @@ impl Actor for RunbookRun {
         Box::new(self.clone())
     }
 
-    /// An operator whose session was lost repeats the interrupted command, not the whole runbook.
+    /// After a crash, the operator repeats only the interrupted command, not the whole runbook.
     fn resumed(&self) -> Option<Box<dyn Actor>> {
         let state = CommandSideEffects { phase: None, ..self.state.clone() };
         Some(Box::new(RunbookRun { step_progress: StepProgress::NotStarted, state, ..self.clone() }))
@@ -92,13 +90,12 @@ impl Actor for RunbookRun {
 }
 
 impl RunbookRun {
-    /// Prepares a run of `runbook` with the settings in `values`. `workloads` holds each workload's Kubernetes name; if
-    /// it is empty, the scenario's workload names are used.
+    /// Creates the simulated operator who executes `runbook`. `values` holds the settings of the `runbook` strategy.
+    /// `workloads` holds each workload's Kubernetes name; if it is empty, the scenario's workload names are used.
     pub(crate) fn new(values: &SettingValues, runbook: Arc<Runbook>, workloads: Vec<WorkloadName>) -> RunbookRun {
         let [kops_max_surge, kops_max_unavailable] =
             KOPS_SPEC_SETTING_KEYS.map(|key| values.given(key).map(|_| values.int_or_percent(key)));
         let config = RunbookConfig {
-            runbook,
             file: values.text(RUNBOOK_FILE_SETTING_KEY).to_owned(),
             workloads,
             start_delay: values.span(START.key),
@@ -110,6 +107,7 @@ impl RunbookRun {
             kops_max_unavailable,
         };
         RunbookRun {
+            runbook,
             config: Arc::new(config),
             command_ids: CommandIds::default(),
             step: 0,
@@ -120,7 +118,6 @@ impl RunbookRun {
         }
     }
 
-    /// The commands that have started, in order.
     pub(crate) fn command_log(&self) -> &[CommandLogEntry] {
         &self.log
     }
@@ -130,10 +127,10 @@ impl RunbookRun {
     }
 
     pub(crate) fn step_of(&self, entry: &CommandLogEntry) -> &RunbookStep {
-        &self.config.runbook.steps[entry.step]
+        &self.runbook.steps[entry.step]
     }
 
-    /// A command's `FILE:LINE`.
+    /// Returns where a logged command is in the runbook, as `FILE:LINE`.
     pub(crate) fn command_location(&self, entry: &CommandLogEntry) -> String {
         format!("{}:{}", self.config.file, self.step_of(entry).line)
     }
@@ -149,25 +146,21 @@ impl RunbookRun {
 
     /// Runs commands until one has to wait. Returns the upgrade's result once the runbook has ended.
     fn advance(&mut self, turn: &mut ActorTurn<'_, '_>) -> Option<Result<(), String>> {
-        let config = Arc::clone(&self.config);
-        if let Some(error) = config.runbook.errors.first() {
-            return Some(Err(format!("{}:{}: {}", config.file, error.line, error.message)));
+        let runbook = Arc::clone(&self.runbook);
+        if let Some(error) = runbook.errors.first() {
+            return Some(Err(format!("{}:{}: {}", self.config.file, error.line, error.message)));
         }
-        while let Some(step) = config.runbook.steps.get(self.step) {
-            let exit = self.run_step(step, &config, turn)?;
+        while let Some(step) = runbook.steps.get(self.step) {
+            let exit = self.run_step(step, turn)?;
             self.step_progress = StepProgress::NotStarted;
             match (exit, step.next_step_on_failure) {
                 (Ok(()), _) => self.step += 1,
                 (Err(failure), Some(next)) if !failure.is_unsimulated => self.step = next,
                 (Err(failure), _) => {
-                    let what = format!(
-                        "exited {}: {}",
-                        failure.exit_code,
-                        failure.summary.as_ref().unwrap_or(&failure.message)
-                    );
-                    return Some(Err(
-                        self.record_failure(RunbookFailure { command_index: self.log.len() - 1, failure }, &what)
-                    ));
+                    let summary = failure.summary.as_ref().unwrap_or(&failure.message);
+                    let what = format!("exited {}: {summary}", failure.exit_code);
+                    let failure = RunbookFailure { command_index: self.log.len() - 1, failure };
+                    return Some(Err(self.record_failure(failure, &what)));
                 }
             }
         }
@@ -183,12 +176,7 @@ impl RunbookRun {
     }
 
     /// Advances the current command, and logs its exit once it has returned.
-    fn run_step(
-        &mut self,
-        step: &RunbookStep,
-        config: &RunbookConfig,
-        turn: &mut ActorTurn<'_, '_>,
-    ) -> Option<CommandExitResult> {
+    fn run_step(&mut self, step: &RunbookStep, turn: &mut ActorTurn<'_, '_>) -> Option<CommandExitResult> {
         if let StepProgress::NotStarted = self.step_progress {
             self.log.push(CommandLogEntry {
                 step: self.step,
@@ -202,15 +190,10 @@ impl RunbookRun {
         if self.state.nodes.is_stale(turn.seen) {
             Arc::make_mut(&mut self.state.nodes).update(turn.seen);
         }
-        let command = self.log.len() - 1;
-        let entry = &mut self.log[command];
-        let mut context = CommandContext {
-            actor_context: turn,
-            config,
-            state: &mut self.state,
-            log_index: command,
-            output: &mut entry.output,
-        };
+        let log_index = self.log.len() - 1;
+        let entry = &mut self.log[log_index];
+        let mut context =
+            CommandContext { turn, config: &self.config, state: &mut self.state, log_index, output: &mut entry.output };
         let exit = self.step_progress.advance(step, &mut context)?;
         context.leave_phase();
         if let Err(failure) = &exit {
@@ -268,8 +251,8 @@ impl StepProgress {
             let started = match self {
                 StepProgress::NotStarted => return None,
                 StepProgress::Starting(startup) => {
-                    if !startup.has_elapsed(context.config.command_startup_delay, context.actor_context) {
-                        startup.register_wakeup(context.actor_context);
+                    if !startup.has_elapsed(context.config.command_startup_delay, context.turn) {
+                        startup.register_wakeup(context.turn);
                         return None;
                     }
                     match step.host.as_deref().map(|host| tools::ssh::start_ssh_connection(host, context)) {
@@ -281,7 +264,7 @@ impl StepProgress {
                         None => step.action.start(None, context),
                     }
                 }
-                StepProgress::Connecting(node, order) => match context.actor_context.answer(*order)? {
+                StepProgress::Connecting(node, order) => match context.turn.answer(*order)? {
                     Ok(()) => step.action.start(Some(*node), context),
                     Err(_) => Err(tools::ssh::no_route_to_host_error(context.node_name(*node))),
                 },

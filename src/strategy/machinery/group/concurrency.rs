@@ -5,13 +5,13 @@ use std::cell::LazyCell;
 
 use super::GroupUpgrade;
 use crate::base::{Collect, Span, Time};
-use crate::strategy::actor::{Poll, WaitReason};
 use crate::strategy::checks::annotations::HonoredAnnotations;
 use crate::strategy::checks::pdb_checks;
 use crate::strategy::machinery::condition::count_unready_nodes;
 use crate::strategy::machinery::order::reboot_lock_poll_schedule;
 use crate::strategy::machinery::plan::*;
 use crate::strategy::turn::ActorTurn;
+use crate::strategy::wait::{Poll, WaitReason};
 use crate::world::ids::NodeId;
 use crate::world::messages::reported::WatchedState;
 
@@ -65,7 +65,8 @@ impl GroupUpgrade {
         count_unready_nodes(self.group, |node| own.binary_search(&node).is_ok(), turn.seen)
     }
 
-    /// Returns the index in `pending` of the next node to upgrade. With a reboot lock, it must be polling now.
+    /// Returns the index in `pending` of the next node to upgrade. With a reboot lock, only a node whose agent tries to
+    /// take the lock right now qualifies.
     pub(super) fn next_pending_node_index(&self, stage: &Stage, turn: &ActorTurn<'_, '_>) -> Option<usize> {
         let now = turn.now();
         let admitted = |node: &NodeId| {
@@ -113,7 +114,8 @@ impl GroupUpgrade {
         }
     }
 
-    /// Registers the wake-up conditions of pending nodes, other than the completion of upgrades in progress.
+    /// Wakes the upgrade tool when a node that is waiting for its upgrade may be able to start, for example when a lock
+    /// expires or a PodDisruptionBudget changes.
     pub(super) fn register_pending_node_wakeups(&self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) {
         let now = turn.now();
         self.wake_when_node_protection_ends(stage, turn);
@@ -139,8 +141,7 @@ impl GroupUpgrade {
                 }
                 let looks = self.pending.iter().filter_map(|node| reboot_lock_poll_schedule(*node, stage, turn));
                 if let Some(next) = looks.map(|poll| poll.after(now)).min() {
-                    turn.until(next);
-                    turn.blocked(WaitReason::Pause);
+                    turn.pause_until(next);
                 }
             }
             Concurrency::Window { brake: true, .. } if !self.pending.is_empty() => {

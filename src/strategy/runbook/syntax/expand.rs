@@ -13,14 +13,12 @@ use crate::world::ids::FaultId;
 /// The most text that expanding a runbook's loops and variables may produce, in bytes. A kubeadm upgrade of 5,000 nodes
 /// needs about a fifth of it.
 const MAX_EXPANDED_RUNBOOK_BYTES: usize = 32 << 20;
-/// Fixed size added per command and loop iteration when checking the limit [`MAX_EXPANDED_RUNBOOK_BYTES`].
+/// What each command and loop iteration adds to a runbook's expanded size, so that empty ones count too.
 const EXPANSION_OVERHEAD_BYTES_PER_COMMAND: usize = 64;
-/// The deepest nesting of `ssh` commands, which bounds the recursion.
+/// The deepest nesting of `ssh` commands, which bounds the recursion when a runbook is expanded.
 const MAX_SSH_DEPTH: usize = 3;
 
-/// The `ssh` options without a value that do not affect the simulation.
 const IGNORED_SSH_FLAGS_WITHOUT_VALUE: [&str; 6] = ["-t", "-tt", "-T", "-n", "-q", "-A"];
-/// The `ssh` options with a value that do not affect the simulation.
 const IGNORED_SSH_FLAGS_WITH_VALUE: [&str; 5] = ["-i", "-l", "-p", "-o", "-J"];
 /// The arguments of `sudo` that only open a root shell or keep the environment.
 const IGNORED_SUDO_ARGUMENTS: [&str; 6] = ["-i", "-s", "-E", "-n", "su", "-"];
@@ -32,11 +30,10 @@ struct ShellState {
     variables: BTreeMap<String, Option<String>>,
     /// The node on which this shell's commands run, or `None` for the operator's own machine.
     host: Option<String>,
-    /// In a shell that `ssh` starts, the byte offset of the end of the outermost `ssh` command.
+    /// The byte offset in the runbook at which the outermost `ssh` command ends. `None` in the operator's own shell.
     outermost_ssh_end_offset: Option<usize>,
-    /// The number of nested `ssh` commands that this shell runs inside.
     ssh_depth: usize,
-    /// The number of shells that `sudo -i` has opened on the node, each of which takes one `exit`.
+    /// The number of root shells that `sudo -i` has opened on the node. Each needs its own `exit`.
     root_shells: usize,
 }
 
@@ -52,7 +49,7 @@ struct CommandPosition {
     line: usize,
     /// The line on which the command's last word starts.
     last_line: usize,
-    /// The byte offset just past the command.
+    /// The byte offset in the runbook's text at which the shell command ends.
     end_offset: usize,
 }
 
@@ -61,13 +58,24 @@ pub(super) fn expand_runbook(text: &str) -> Runbook {
     let statements = parse_script(text, 1, &mut expander.runbook.errors);
     expander.expand_statements(&statements, &mut shell, false);
     let mut runbook = Runbook { open_ssh_host: shell.host, ..expander.runbook };
-    // An unrolled loop reports its body's errors once per iteration, so keep only one error per line.
+    // An error in the body of a `for` loop is found once per iteration, so sort the errors and keep one per line.
     runbook.errors.dyn_sort_by_key(|error| error.line);
     runbook.errors.dedup_by_key(|error| error.line);
     runbook
 }
 
 impl RunbookExpander {
+    fn add_step(
+        &mut self,
+        at: CommandPosition,
+        name: String,
+        text: String,
+        host: Option<String>,
+        action: RunbookAction,
+    ) {
+        let CommandPosition { line, end_offset, .. } = at;
+        self.runbook.steps.push(RunbookStep { line, end_offset, name, text, host, action, next_step_on_failure: None });
+    }
     fn report_error(&mut self, line: usize, usage: UsageError) {
         self.runbook.errors.push(SyntaxError::new(line, usage.message, &usage.help));
     }
@@ -119,12 +127,10 @@ impl RunbookExpander {
     fn unroll_loop(&mut self, for_loop: &ForLoop, shell: &mut ShellState, may_fail: bool) {
         let mut items = for_loop.items.as_ref().and_then(|items| self.expand_words(items, shell));
         if items.take_if(|items| items.is_empty()).is_some() {
-            self.report_error(
-                for_loop.line,
-                UsageError::new("the loop's list is empty", "list at least one item after `in`"),
-            );
+            let error = UsageError::new("the loop's list is empty", "list at least one item after `in`");
+            self.report_error(for_loop.line, error);
         }
-        // Expand the body of a `for` loop with an invalid item list once anyway, so that its errors are reported.
+        // If the loop's list is invalid, expand the loop's body once anyway, to report the errors in the body too.
         let items: Vec<Option<String>> = items.map_or(vec![None], |items| items.into_iter().map(Some).collect_vec());
         let count = items.len();
         for (index, item) in items.into_iter().enumerate() {
@@ -140,7 +146,8 @@ impl RunbookExpander {
         }
     }
 
-    /// Returns the text of one segment of a shell word, with a variable replaced by its value. `None` after an error.
+    /// Returns the text of one segment of a shell word, with a variable replaced by its value. Returns `None` if the
+    /// variable has no value or the expanded runbook is too large.
     fn expand_word_part<'t>(&mut self, part: &'t WordPart, line: usize, shell: &'t ShellState) -> Option<&'t str> {
         let text = match part {
             WordPart::Text { text, .. } => text,
@@ -236,9 +243,8 @@ impl RunbookExpander {
                 return Ok(());
             }
             "fault" => {
-                self.runbook
-                    .faults
-                    .push(FaultCommand { line: at.line, key_values: parse_fault_arguments(&words[1..])? });
+                let key_values = parse_fault_arguments(&words[1..])?;
+                self.runbook.faults.push(FaultCommand { line: at.line, key_values });
                 (program.clone(), RunbookAction::Fault(FaultId::from_index(self.runbook.faults.len() - 1)))
             }
             _ => tools::parse_command(&words, shell.host.is_some())?,
@@ -248,16 +254,7 @@ impl RunbookExpander {
         let host = shell.host.clone().filter(|_| !matches!(action, RunbookAction::Fault(_)));
         let prefix = host.iter().flat_map(|host| ["ssh", host]);
         let text = prefix.chain(words.iter().map(String::as_str)).map(shell_quote).collect_vec();
-        let (line, end, text) = (at.line, at.end_offset, text.join(" "));
-        self.runbook.steps.push(RunbookStep {
-            line,
-            end_offset: end,
-            name,
-            text,
-            host,
-            action,
-            next_step_on_failure: None,
-        });
+        self.add_step(at, name, text.join(" "), host, action);
         if ends_session {
             (shell.host, shell.root_shells) = (None, 0);
         }
@@ -277,21 +274,12 @@ impl RunbookExpander {
             return Err(UsageError::new("an `ssh` session is already open", "close it with `exit` first"));
         }
         if command.is_empty() {
-            let (name, text) = ("ssh".to_owned(), format!("ssh {}", shell_quote(&host)));
+            let text = format!("ssh {}", shell_quote(&host));
             shell.host = Some(host);
-            let (host, action) = (shell.host.clone(), RunbookAction::Nothing);
-            self.runbook.steps.push(RunbookStep {
-                line: at.line,
-                end_offset: at.end_offset,
-                name,
-                text,
-                host,
-                action,
-                next_step_on_failure: None,
-            });
+            self.add_step(at, "ssh".to_owned(), text, shell.host.clone(), RunbookAction::Nothing);
             return Ok(());
         }
-        // ssh joins its arguments, and the node's shell splits them again.
+        // Like real ssh, join the arguments into one command line, which the node's shell parses again.
         let command = command.join(" ");
         let first_line = if command.contains('\n') { at.last_line } else { at.line };
         let statements = parse_script(&command, first_line, &mut self.runbook.errors);
@@ -360,10 +348,8 @@ fn split_ssh_arguments(mut arguments: &[String]) -> Result<(&str, &[String]), Us
                 rest
             }
             command => {
-                return Ok((
-                    destination.ok_or_else(|| UsageError::new("`ssh` needs a node", SSH_USAGE_HELP))?,
-                    command,
-                ));
+                let node = destination.ok_or_else(|| UsageError::new("`ssh` needs a node", SSH_USAGE_HELP))?;
+                return Ok((node, command));
             }
         };
     }
@@ -380,10 +366,8 @@ fn parse_fault_arguments(arguments: &[String]) -> Result<Vec<(String, String)>, 
         let is_new = |key: &str| keys.iter().all(|(known, _)| known != key);
         match pair.filter(|(key, _)| is_new(key) && !["at", "offset", "every"].contains(key)) {
             Some(("target", "each")) | None => {
-                return Err(UsageError::new(
-                    format!("`fault` injects one fault at once, and does not take `{word}`"),
-                    FAULT_USAGE_HELP,
-                ));
+                let message = format!("`fault` injects one fault at once, and does not take `{word}`");
+                return Err(UsageError::new(message, FAULT_USAGE_HELP));
             }
             Some((key, value)) => keys.push((key.to_owned(), value.to_owned())),
         }

@@ -1,4 +1,4 @@
-//! `etcdctl` and `etcdutl`: snapshots, and the health of the members.
+//! `etcdctl` and `etcdutl`: etcd snapshots and the health of etcd members.
 
 use super::CommandAwaitingResponse;
 use super::arguments::{CommandArguments, UsageError};
@@ -6,6 +6,7 @@ use crate::strategy::runbook::cluster::control_plane_nodes;
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, continue_command,
 };
+use crate::strategy::runbook::side_effects::SavedEtcdSnapshot;
 use crate::world::ids::{MasterId, NodeId};
 use crate::world::messages::command::Command;
 use crate::world::messages::disturbance::ControlPlaneProcess;
@@ -16,13 +17,6 @@ const IGNORED_ETCDCTL_FLAGS: [&str; 7] =
     ["--endpoints", "--cacert", "--cert", "--key", "--data-dir", "--write-out", "-w"];
 /// etcdctl's error if the local member does not respond or has no quorum.
 const ETCDCTL_TIMEOUT_MESSAGE: &str = "Error: context deadline exceeded";
-
-#[derive(Clone, Debug)]
-pub(crate) struct SavedEtcdSnapshot {
-    node: NodeId,
-    path: String,
-    revision: u64,
-}
 
 #[derive(Debug)]
 pub(crate) enum EtcdctlCommand {
@@ -39,22 +33,16 @@ pub(crate) enum EtcdctlCommand {
 pub(super) fn parse_etcdctl(arguments: &mut CommandArguments) -> Result<EtcdctlCommand, UsageError> {
     arguments.skip_flags_with_values(&IGNORED_ETCDCTL_FLAGS)?;
     let is_offline = arguments.command_name == "etcdutl";
-    let command = match arguments.take_subcommand(if is_offline {
-        &["snapshot"]
-    } else {
-        &["snapshot", "member", "endpoint"]
-    })? {
+    let subjects: &[&str] = if is_offline { &["snapshot"] } else { &["snapshot", "member", "endpoint"] };
+    let command = match arguments.take_subcommand(subjects)? {
         "member" => arguments.take_subcommand(&["list"]).map(|_| EtcdctlCommand::MemberList)?,
         "endpoint" => {
             arguments.take_subcommand(&["health"])?;
             EtcdctlCommand::Health { of_cluster: arguments.take_bool_flag(&["--cluster"])? }
         }
         _ => {
-            let verb = arguments.take_subcommand(if is_offline {
-                &["restore", "status"]
-            } else {
-                &["save", "restore", "status"]
-            })?;
+            let verbs: &[&str] = if is_offline { &["restore", "status"] } else { &["save", "restore", "status"] };
+            let verb = arguments.take_subcommand(verbs)?;
             let path = arguments.take_operands(1..=1, "one file name")?.concat();
             match verb {
                 "save" => EtcdctlCommand::Save(path),
@@ -68,7 +56,7 @@ pub(super) fn parse_etcdctl(arguments: &mut CommandArguments) -> Result<EtcdctlC
 
 impl EtcdctlCommand {
     pub(super) fn start(&self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
-        let seen = context.actor_context.seen;
+        let seen = context.turn.seen;
         let Some(master) = seen.instance(node).master else {
             return Err(CommandError::new(ETCDCTL_TIMEOUT_MESSAGE)
                 .with_fix("run etcdctl on a control-plane node, where etcd runs"));
@@ -81,11 +69,9 @@ impl EtcdctlCommand {
             EtcdctlCommand::Save(path) => {
                 let revision = seen.store().revision().0;
                 context.state.snapshots.push(SavedEtcdSnapshot { node, path: path.clone(), revision });
-                let (order, on_success) =
-                    (context.actor_context.give(Command::Snapshot), format!("Snapshot saved at {path}"));
                 return continue_command(CommandAwaitingResponse {
-                    request_id: order,
-                    on_success,
+                    request_id: context.turn.give(Command::Snapshot),
+                    on_success: format!("Snapshot saved at {path}"),
                     on_error: |_| CommandError::new(ETCDCTL_TIMEOUT_MESSAGE),
                 });
             }
@@ -126,7 +112,7 @@ fn start_snapshot_restore(node: NodeId, path: &str, context: &mut CommandContext
     }
     context.enter_phase(UpgradeUnit::Masters, StepPhase::Transition);
     continue_command(CommandAwaitingResponse {
-        request_id: context.actor_context.give(Command::Restore),
+        request_id: context.turn.give(Command::Restore),
         on_success: format!(
             "restored snapshot {path}\n(rollproof: restored every member and restarted the API servers)"
         ),
@@ -134,7 +120,7 @@ fn start_snapshot_restore(node: NodeId, path: &str, context: &mut CommandContext
     })
 }
 
-/// Prints whether the member on each node is healthy, and fails if one is not.
+/// Prints whether the etcd member on each node is healthy, and fails if one is not.
 fn print_etcd_member_health(
     members: impl Iterator<Item = (NodeId, bool)>,
     context: &mut CommandContext<'_, '_, '_>,

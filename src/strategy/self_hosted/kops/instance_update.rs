@@ -7,9 +7,9 @@ use std::fmt;
 
 use super::settings::KopsSettings;
 use crate::base::{Collect, Span, Time};
-use crate::strategy::actor::{Poll, WaitReason};
 use crate::strategy::drain::{Drain, DrainResult, DrainSettings};
 use crate::strategy::turn::ActorTurn;
+use crate::strategy::wait::{Poll, WaitReason};
 use crate::world::ids::{MasterId, NodeId};
 use crate::world::messages::command::Command;
 use crate::world::messages::fact::{StepPhase, UpgradeUnit};
@@ -86,9 +86,9 @@ enum InstanceUpdateState {
 }
 
 impl InstanceUpdate {
-    pub(super) fn new(machine: InstanceToReplace, interval: Span) -> InstanceUpdate {
+    pub(super) fn new(instance: InstanceToReplace, interval: Span) -> InstanceUpdate {
         InstanceUpdate {
-            instance: machine,
+            instance,
             post_terminate_delay: interval,
             phase: None,
             terminated: false,
@@ -100,22 +100,10 @@ impl InstanceUpdate {
         self.instance.node
     }
 
-    /// Returns the result of the instance's drain and termination once they have finished.
     pub(super) fn result(&self) -> Option<&Result<(), RollingUpdateError>> {
-        match &self.state {
-            InstanceUpdateState::Finished(result) => Some(result),
-            InstanceUpdateState::Begin
-            | InstanceUpdateState::Cordon(_)
-            | InstanceUpdateState::ExcludeFromBalancers(_)
-            | InstanceUpdateState::Deregister { .. }
-            | InstanceUpdateState::Drain(_)
-            | InstanceUpdateState::PostDrainDelay { .. }
-            | InstanceUpdateState::Terminate
-            | InstanceUpdateState::PostTerminateDelay { .. } => None,
-        }
+        if let InstanceUpdateState::Finished(result) = &self.state { Some(result) } else { None }
     }
 
-    /// Advances the instance's drain and termination as far as possible.
     pub(super) fn advance_update(&mut self, settings: &KopsSettings, turn: &mut ActorTurn<'_, '_>) {
         while let Some(next) = self.next_state(settings, turn) {
             self.state = next;
@@ -135,8 +123,8 @@ impl InstanceUpdate {
                 Some(self.on_excluded_from_lb(result, settings, turn))
             }
             InstanceUpdateState::Deregister { control_plane_node: master, since } => {
-                let looks = Poll { phase: *since, period: LB_DEREGISTRATION_POLL_INTERVAL }.ticks_at(now);
-                (looks && !turn.seen.is_balanced(*master)).then(|| self.start_drain(settings, turn))
+                let is_poll_due = Poll { phase: *since, period: LB_DEREGISTRATION_POLL_INTERVAL }.ticks_at(now);
+                (is_poll_due && !turn.seen.is_balanced(*master)).then(|| self.start_drain(settings, turn))
             }
             InstanceUpdateState::Drain(drain) => {
                 let drained = drain.step(turn)?;
@@ -144,13 +132,10 @@ impl InstanceUpdate {
             }
             InstanceUpdateState::PostDrainDelay { until } => (now >= *until).then_some(InstanceUpdateState::Terminate),
             InstanceUpdateState::Terminate => Some(self.terminate_instance(turn)),
-            InstanceUpdateState::PostTerminateDelay { until } => {
-                let over = now >= *until;
-                over.then(|| {
-                    self.enter_phase(None, turn);
-                    InstanceUpdateState::Finished(Ok(()))
-                })
-            }
+            InstanceUpdateState::PostTerminateDelay { until } => (now >= *until).then(|| {
+                self.enter_phase(None, turn);
+                InstanceUpdateState::Finished(Ok(()))
+            }),
             InstanceUpdateState::Finished(_) => None,
         }
     }
@@ -174,7 +159,7 @@ impl InstanceUpdate {
         turn: &mut ActorTurn<'_, '_>,
     ) -> InstanceUpdateState {
         match result {
-            // A node that no longer exists needs no drain.
+            // The Node object is already gone, so skip the drain and terminate the instance.
             Err(ApiError::NotFound) => InstanceUpdateState::Terminate,
             Err(error) => self.on_drain_failed(&format!("error cordoning node: {}", error.name()), settings, turn),
             Ok(()) if settings.release.deregisters_before_drain => {
@@ -193,11 +178,8 @@ impl InstanceUpdate {
         if let Err(error) = result
             && error != ApiError::NotFound
         {
-            return self.on_drain_failed(
-                &format!("error excluding node from load balancer: {}", error.name()),
-                settings,
-                turn,
-            );
+            let reason = format!("error excluding node from load balancer: {}", error.name());
+            return self.on_drain_failed(&reason, settings, turn);
         }
         // Only control-plane nodes are deregistered here; workers leave Service load balancers by the exclusion label.
         // A sole API server stays registered, or its own node could not be drained (kops issue 14172).
@@ -235,24 +217,14 @@ impl InstanceUpdate {
         InstanceUpdateState::PostDrainDelay { until: turn.now() + settings.post_drain_delay }
     }
 
+    /// Fails the instance's update if `fail_on_drain_error` is set. Otherwise terminates the instance anyway.
     fn on_drain_failed(
         &mut self,
         reason: &str,
         settings: &KopsSettings,
         turn: &mut ActorTurn<'_, '_>,
     ) -> InstanceUpdateState {
-        let text = format!("failed to drain node {}: {reason}", self.instance.node_name);
-        self.fail_or_terminate_anyway(RollingUpdateError::Drain(text), settings, turn)
-    }
-
-    /// Handles a drain error. With `fail_on_drain_error`, stops and leaves the node as it is; otherwise proceeds to
-    /// terminate it.
-    fn fail_or_terminate_anyway(
-        &mut self,
-        error: RollingUpdateError,
-        settings: &KopsSettings,
-        turn: &mut ActorTurn<'_, '_>,
-    ) -> InstanceUpdateState {
+        let error = RollingUpdateError::Drain(format!("failed to drain node {}: {reason}", self.instance.node_name));
         self.enter_phase(None, turn);
         if settings.fail_on_drain_error {
             return InstanceUpdateState::Finished(Err(error));
@@ -262,7 +234,7 @@ impl InstanceUpdate {
     }
 
     fn terminate_instance(&mut self, turn: &mut ActorTurn<'_, '_>) -> InstanceUpdateState {
-        // Terminating an instance that is already gone has no effect.
+        // kOps does not fail if something else has already deleted the instance, so terminate it only if it runs.
         if turn.seen.instance(self.instance.node).running {
             turn.give(Command::Terminate(self.instance.node));
         }
@@ -275,7 +247,7 @@ impl InstanceUpdate {
         turn.change_phase(UpgradeUnit::Node(self.instance.node), &mut self.phase, phase);
     }
 
-    /// Whether the instance has been terminated, so that tracking of its replacement can start.
+    /// Whether kOps has terminated the instance.
     pub(super) fn has_terminated(&self) -> bool {
         self.terminated
     }
@@ -284,12 +256,10 @@ impl InstanceUpdate {
         match &self.state {
             InstanceUpdateState::Drain(drain) => drain.arm(turn),
             InstanceUpdateState::PostDrainDelay { until } | InstanceUpdateState::PostTerminateDelay { until } => {
-                turn.until(*until);
-                turn.blocked(WaitReason::Pause);
+                turn.pause_until(*until)
             }
             InstanceUpdateState::Deregister { since, .. } => {
-                turn.until(Poll { phase: *since, period: LB_DEREGISTRATION_POLL_INTERVAL }.after(turn.now()));
-                turn.blocked(WaitReason::Pause);
+                turn.pause_until(Poll { phase: *since, period: LB_DEREGISTRATION_POLL_INTERVAL }.after(turn.now()))
             }
             InstanceUpdateState::Begin
             | InstanceUpdateState::Cordon(_)

@@ -133,7 +133,8 @@ impl ObjectSelection {
         self.namespace.as_ref().is_none_or(|own| own == namespace)
     }
 
-    /// The objects in `all` that the selection names, in the order of the names. All of them if it has no names.
+    /// Returns the objects in `all` that the kubectl command names, in command-line order, or all objects if it names
+    /// none. Fails if a name matches no object.
     pub(super) fn filter_by_names<T: Copy>(
         &self,
         all: Vec<T>,
@@ -147,7 +148,7 @@ impl ObjectSelection {
 
     pub(super) fn nodes(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<NodeId>, CommandError> {
         if self.names.is_empty() {
-            Ok(kubectl_visible_nodes(context.actor_context.seen).collect_vec())
+            Ok(kubectl_visible_nodes(context.turn.seen).collect_vec())
         } else {
             find_nodes(&self.names, context)
         }
@@ -156,16 +157,10 @@ impl ObjectSelection {
     /// The workloads of any kind that are in the namespace and match the selector.
     fn matching_workloads(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<AppId>, CommandError> {
         let matches = |app: &AppId| self.workload.as_ref().is_none_or(|name| *name == context.workload_name(*app));
-        let apps = context
-            .actor_context
-            .seen
-            .spec
-            .apps
-            .ids()
-            .filter(|app| self.includes_namespace(context.namespace_of(*app)));
+        let apps = context.turn.seen.spec.apps.ids().filter(|app| self.includes_namespace(context.namespace_of(*app)));
         let apps = apps.filter(matches).collect_vec();
         match self.workload.as_ref().filter(|_| apps.is_empty()) {
-            // The label selector might match pod labels that are not simulated, so fail instead of selecting nothing.
+            // A selector that matches no workload name may match real pod labels, which are not simulated, so fail.
             Some(name) => {
                 Err(CommandError::not_simulated(&format!("this namespace has no workload called \"{name}\""))
                     .with_fix("use the workload's name in the selector, and its namespace in -n"))
@@ -176,15 +171,13 @@ impl ObjectSelection {
 
     pub(super) fn workloads(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<AppId>, CommandError> {
         let mut apps = self.matching_workloads(context)?;
-        apps.retain(|app| {
-            ResourceKind::of_controller(&context.actor_context.seen.spec.apps[*app]) == Some(self.resource)
-        });
+        apps.retain(|app| ResourceKind::of_controller(&context.turn.seen.spec.apps[*app]) == Some(self.resource));
         self.filter_by_names(apps, |app, name| context.workload_name(app) == name)
     }
 
     /// Returns the selected pods. A name matches either a pod's kubectl name or its name in rollproof's reports.
     pub(super) fn pods(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<PodId>, CommandError> {
-        let seen = context.actor_context.seen;
+        let seen = context.turn.seen;
         let is_visible = |pod: &PodId| {
             seen.pod(*pod).is_some_and(|pod| pod.node.is_none_or(|node| is_listed_by_kubectl(node, seen)))
         };
@@ -205,13 +198,12 @@ impl ObjectSelection {
 
 pub(super) fn find_nodes(names: &[String], context: &CommandContext<'_, '_, '_>) -> Result<Vec<NodeId>, CommandError> {
     let find = |name: &String| {
-        let node = context.state.nodes.find(name).filter(|node| context.actor_context.seen.node(*node).is_some());
+        let node = context.state.nodes.find(name).filter(|node| context.turn.seen.node(*node).is_some());
         node.ok_or_else(|| ResourceKind::Node.not_found_error(name))
     };
     names.iter().map(find).collect()
 }
 
-/// The workload's name in a selector such as `app=web`.
 fn workload_name_in_selector(selector: &str) -> Result<String, UsageError> {
     match selector.split_once('=').map(|(key, name)| (key, name.trim_start_matches('='))) {
         Some((key, name)) if WORKLOAD_NAME_LABEL_KEYS.contains(&key) && !name.contains(',') => Ok(name.to_owned()),
