@@ -17,6 +17,7 @@ use crate::world::messages::fact::{Fact, LossCause, StepPhase, UpgradeUnit};
 use crate::world::spec::PdbRule;
 use crate::world::store::{ApiError, PodObject, Store};
 
+pub use super::occurrence::Occurrence;
 // The names of earlier releases.
 pub use self::{Occurrence as First, PdbDemand as Demand, RunStatistics as Figures};
 
@@ -33,15 +34,6 @@ pub struct StepSpan {
     pub start: Time,
     /// When the upgrade phase ended, or `None` if it is still in progress.
     pub end: Option<Time>,
-}
-
-/// The time and simulation event at which something occurred, usually for the first time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Occurrence {
-    /// The simulated time of the occurrence.
-    pub at: Time,
-    /// The ID of the simulation event that was being processed.
-    pub event: u64,
 }
 
 /// The number of healthy pods that a PodDisruptionBudget requires.

@@ -4,7 +4,7 @@
 //! on an unreachable node is force-deleted.
 
 use super::ObservedEvent;
-use super::figures::Occurrence;
+use super::occurrence::Occurrence;
 use crate::base::Collect;
 use crate::world::ids::{AppId, PodId};
 use crate::world::messages::fact::Fact;

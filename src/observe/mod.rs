@@ -11,6 +11,7 @@ pub(crate) mod harm;
 pub mod identities;
 pub mod invariants;
 pub mod laws;
+mod occurrence;
 pub mod own;
 pub mod probed;
 pub(crate) mod propagation_outage;

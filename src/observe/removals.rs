@@ -1,6 +1,6 @@
 //! Distinguishes the pod removals that an upgrade plan is responsible for from those that an injected fault causes.
 
-use super::figures::Occurrence;
+use super::occurrence::Occurrence;
 use crate::base::{Span, Time};
 use crate::world::ids::{AppId, FaultId};
 use crate::world::store::{PodObject, Store};

@@ -5,7 +5,7 @@
 
 use crate::base::IdVec;
 use crate::world::ids::{NodeId, PoolId};
-use crate::world::messages::reported::Instance;
+use crate::world::instance::Instance;
 use crate::world::spec::ScaleIn;
 
 // The names of earlier releases.

@@ -7,6 +7,7 @@ use crate::world::messages::membership::Membership;
 use crate::world::store::{ApiError, Component, Endpoint, NodeReady};
 use crate::world::tables::watch::ClientKind;
 
+pub use crate::world::instance::LaunchFailure;
 // The names of earlier releases.
 pub use self::{LaunchFailure as Refusal, LossCause as Loss, UpgradeUnit as Unit};
 
@@ -76,28 +77,6 @@ impl LossCause {
             LossCause::NoTarget => "no healthy load balancer target",
             LossCause::ServerError => "pod returned a 5xx error",
             LossCause::Dns => "DNS lookup failed",
-        }
-    }
-}
-
-/// Why a node group failed to launch an instance.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum LaunchFailure {
-    /// The cloud account's instance quota is exhausted.
-    Quota,
-    /// The zone has insufficient capacity.
-    Zone,
-    /// The instance was launched but failed to start, or its subnet has too few free IP addresses.
-    Failed,
-}
-
-impl LaunchFailure {
-    /// The description of this launch failure, as shown in reports.
-    pub const fn name(self) -> &'static str {
-        match self {
-            LaunchFailure::Quota => "the cloud account's instance quota is exhausted",
-            LaunchFailure::Zone => "the zone has insufficient capacity",
-            LaunchFailure::Failed => "the instance failed to start",
         }
     }
 }

@@ -3,9 +3,8 @@
 
 use crate::base::{Id, Name, Time, Version};
 use crate::engine::{Draw, Draws};
-use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId, SetId, ZoneId};
+use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId, SetId};
 use crate::world::messages::disturbance::ControlPlaneProcess;
-use crate::world::messages::fact::LaunchFailure;
 use crate::world::messages::membership::Membership;
 use crate::world::purpose::Purpose;
 use crate::world::spec::{ControlPlaneSpec, PodController, Spec};
@@ -13,42 +12,9 @@ use crate::world::store::{ApiError, NodeObject, PodObject, Store};
 use crate::world::tables::instance_index::InstanceIndex;
 use crate::world::traffic::{PodRequestMetrics, Traffic};
 
+pub use crate::world::instance::{Instance, RefusedLaunch};
 // The names of earlier releases.
 pub use self::{ReportedState as Reported, TargetVersions as Goal, VisibleChanges as Changes, WatchedState as Sight};
-
-/// An instance (VM) as the cloud API reports it.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Instance {
-    /// The instance's node pool, or `None` for the control plane.
-    pub pool: Option<PoolId>,
-    /// The control-plane replica that the instance hosts, if any.
-    pub master: Option<MasterId>,
-    /// Zero-based position in the node group. A replacement instance takes over the position.
-    pub slot: u32,
-    /// The instance's zone.
-    pub zone: ZoneId,
-    /// The Kubernetes version that the instance was launched with, or the one installed later.
-    pub version: Version,
-    /// Whether the instance was detached from its node group.
-    pub detached: bool,
-    /// True from launch until termination is requested.
-    pub running: bool,
-    /// Name in reports, such as `master-1` or `workers-2`. A replacement's name ends in a dot and a counter.
-    pub label: String,
-}
-
-/// A failed instance launch, as the cloud API reports it in the node group's latest activity.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct RefusedLaunch {
-    /// The node pool, or `None` for the control plane.
-    pub pool: Option<PoolId>,
-    /// The position in the node group that the instance was to fill.
-    pub slot: u32,
-    /// The zone in which the launch was requested.
-    pub zone: ZoneId,
-    /// The reason why the instance launch failed.
-    pub why: LaunchFailure,
-}
 
 /// A control-plane static pod, as its mirror pod reports it. For etcd, this includes the health endpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,8 +5,7 @@
 
 use super::{ClusterLayout, Spec};
 use crate::world::ids::PoolId;
-use crate::world::messages::fact::LaunchFailure;
-use crate::world::messages::reported::{Instance, RefusedLaunch};
+use crate::world::instance::{Instance, LaunchFailure, RefusedLaunch};
 
 /// A range of IP addresses from which each node of some node pools takes a fixed number when it is launched.
 #[derive(Clone, Debug)]

@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 use super::backends::{Backends, ConnectResponse};
+use super::client::{Client, ClientLocation};
 use super::connect_outcomes::{ConnectOutcomes, ConnectionPath};
-use super::groups::{Client, ClientLocation};
 use crate::base::{Span, Time};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;

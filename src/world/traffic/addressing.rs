@@ -2,11 +2,11 @@
 
 use super::address_cache::AddressCaches;
 use super::backends::Backends;
-use super::dns::DnsQueryState;
-use super::groups::ClientGroup;
+use super::client::Client;
+use super::dns_queries::DnsQueryState;
 use super::routing_tables::RoutingTables;
 use crate::base::Time;
-use crate::world::ids::NodeId;
+use crate::world::ids::AppId;
 use crate::world::messages::effects::Ctx;
 use crate::world::spec::ClientAddressing;
 
@@ -31,44 +31,39 @@ impl ClientAddressingState {
             ClientAddressingState::Cached(_) => None,
         }
     }
-}
 
-impl ClientGroup {
-    /// Recomputes the connection outcomes of a client on `node` that sends DNS queries or caches pod addresses.
+    /// Recomputes the connection outcomes of a client that sends `requests_per_sec` requests to `app`.
     #[inline(never)]
-    pub(super) fn recompute_dns_based_outcomes(
+    pub(super) fn recompute_connect_outcomes(
         &mut self,
-        client_index: usize,
-        node: NodeId,
+        client: &mut Client,
+        app: AppId,
+        requests_per_sec: f64,
         backends: &Backends,
         views: &RoutingTables,
         ctx: &Ctx<'_>,
     ) {
-        let rate = ctx.spec.groups[self.id].highest_rate().as_f64() / self.clients.len() as f64;
-        let client = &mut self.clients[client_index];
-        match self.addressing.as_deref_mut() {
-            Some(ClientAddressingState::DnsQueries(flows)) => {
-                client.connect_outcomes.recompute_from_node(node, self.app, views, backends);
-                if let Some(rules) = views.node_endpoint_view(node, self.app) {
-                    flows.apply_stale_conntrack(client, rules, rate, backends, ctx);
+        let Some(node) = client.location.node() else { return };
+        match self {
+            ClientAddressingState::DnsQueries(queries) => {
+                client.connect_outcomes.recompute_from_node(node, app, views, backends);
+                if let Some(rules) = views.node_endpoint_view(node, app) {
+                    queries.apply_stale_conntrack(client, rules, requests_per_sec, backends, ctx);
                 }
             }
-            Some(ClientAddressingState::Cached(caches)) => {
-                caches.refresh_client_addresses(client, node, self.app, backends, ctx)
-            }
-            None => {}
+            ClientAddressingState::Cached(caches) => caches.refresh_client_addresses(client, node, app, backends, ctx),
         }
     }
 
-    /// Finishes recomputing clients that use DNS. Returns the next DNS lookup time if a timer must be set for it.
+    /// Drops the state of clients that no longer exist. Returns the next DNS lookup time if a timer must be set for it.
     #[inline(never)]
-    pub(super) fn finish_dns_client_refresh(&mut self, now: Time) -> Option<Time> {
-        match self.addressing.as_deref_mut()? {
-            ClientAddressingState::DnsQueries(flows) => {
-                flows.update_delayed_clients(&self.clients, now);
+    pub(super) fn retain_clients(&mut self, clients: &[Client], now: Time) -> Option<Time> {
+        match self {
+            ClientAddressingState::DnsQueries(queries) => {
+                queries.update_delayed_clients(clients, now);
                 None
             }
-            ClientAddressingState::Cached(caches) => caches.prune_and_get_next_lookup_time(&self.clients),
+            ClientAddressingState::Cached(caches) => caches.prune_and_get_next_lookup_time(clients),
         }
     }
 }

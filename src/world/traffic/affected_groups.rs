@@ -1,10 +1,11 @@
 //! Decides which cluster changes affect a group of identical clients. Only those update its request totals.
 
 use super::backends::Backends;
-use super::even_shares::{EndpointPeriods, TrafficSplit};
+use super::batches::InFlightRequestBatch;
+use super::endpoint_history::EndpointPeriods;
 use super::groups::ClientGroup;
-use super::interval_outcomes::InFlightRequestBatch;
 use super::mode::RequestMode;
+use super::request_shares::TrafficSplit;
 use super::target_classes::LbEntryTarget;
 use crate::base::{IdSet, Time};
 use crate::world::ids::{AppId, NodeId, PodId};

@@ -5,7 +5,7 @@
 
 use super::connect_outcomes::{ConnectFailureOdds, ConnectOutcomes};
 use super::groups::ClientGroup;
-use super::interruptions::InFlightOutcome;
+use super::in_flight_outcome::InFlightOutcome;
 use super::time_at_risk::LossRisk;
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::fact::LossCause;

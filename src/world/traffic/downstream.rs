@@ -5,10 +5,9 @@
 use std::sync::Arc;
 
 use super::backends::Backends;
-use super::even_shares::TrafficSplit;
 use super::groups::ClientGroup;
 use super::mode::RequestMode;
-use super::request_shares::RequestShare;
+use super::request_shares::{RequestShare, TrafficSplit};
 use super::service_time::ServiceTimes;
 use super::time_at_risk::LossRisk;
 use crate::base::Span;

@@ -4,14 +4,13 @@
 //! stores only the period during which each pod was an endpoint (an `EndpointSet`), instead of a list of per-pod
 //! shares. It returns to explicit lists as soon as any request can fail.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
-
 use super::backends::{Backends, ConnectResponse};
-use super::groups::{Client, ClientGroup, ClientLocation};
-use super::interval_outcomes::InFlightRequestBatch;
+use super::batches::InFlightRequestBatch;
+use super::client::{Client, ClientLocation};
+use super::endpoint_history::{EndpointPeriod, EndpointPeriods, EndpointSet};
+use super::groups::ClientGroup;
 use super::mode::RequestMode;
-use super::request_shares::RequestShare;
+use super::request_shares::{RequestShare, TrafficSplit};
 use super::routing_tables::{EndpointView, RoutingTables};
 use super::target_classes::LbEntryTarget;
 use crate::base::Time;
@@ -23,98 +22,6 @@ use crate::world::store::Revision;
 /// Minimum number of endpoints for storing one even request share instead of one per pod. Below it, a per-pod list is
 /// cheaper, mainly in memory.
 const MIN_ENDPOINTS_FOR_EVEN_SPLIT: usize = 1000;
-
-/// How a client group's answered requests are distributed over pods.
-#[derive(Clone, Debug)]
-pub(super) enum TrafficSplit {
-    /// An explicit fraction of the requests for each pod.
-    PerPod(Arc<[RequestShare]>),
-    /// Equal shares: for each client, the fraction of the group's requests that it sends to each of its endpoints.
-    Even(Arc<[f64]>),
-}
-
-/// The healthy endpoints that one client chooses from evenly, with their recent history.
-#[derive(Clone, Debug, Default)]
-pub(super) struct EndpointSet {
-    /// Maps a pod and the time it became an endpoint to the time it was removed, or [`Time::NEVER`] if it is still
-    /// present.
-    periods: BTreeMap<(PodId, Time), Time>,
-    count: usize,
-}
-
-/// The time during which a pod was an endpoint. `until` is `Time::NEVER` if it still is one.
-#[derive(Clone, Copy, Debug)]
-struct EndpointPeriod {
-    from: Time,
-    until: Time,
-}
-
-impl EndpointPeriod {
-    fn contains(self, at: Time) -> bool {
-        self.from <= at && at < self.until
-    }
-    fn is_ongoing(self) -> bool {
-        self.until == Time::NEVER
-    }
-}
-
-/// For each client, the periods during which one pod was among its endpoints.
-pub(super) struct EndpointPeriods(Vec<Vec<EndpointPeriod>>);
-
-impl TrafficSplit {
-    /// Returns the explicit per-pod shares, or an empty slice for `TrafficSplit::Even`.
-    pub(super) fn per_pod_request_shares(&self) -> &[RequestShare] {
-        match self {
-            TrafficSplit::PerPod(shares) => shares,
-            TrafficSplit::Even(_) => &[],
-        }
-    }
-}
-
-impl EndpointSet {
-    fn from_pods(pods: impl Iterator<Item = PodId>, now: Time) -> EndpointSet {
-        let periods: BTreeMap<(PodId, Time), Time> = pods.map(|pod| ((pod, now), Time::NEVER)).collect();
-        EndpointSet { count: periods.len(), periods }
-    }
-    fn periods_of(&self, pod: PodId) -> impl DoubleEndedIterator<Item = EndpointPeriod> + '_ {
-        self.periods
-            .range((pod, Time::ZERO)..=(pod, Time::NEVER))
-            .map(|((_, from), until)| EndpointPeriod { from: *from, until: *until })
-    }
-    fn contains(&self, pod: PodId) -> bool {
-        self.periods_of(pod).next_back().is_some_and(EndpointPeriod::is_ongoing)
-    }
-    fn insert(&mut self, pod: PodId, now: Time) {
-        if !self.contains(pod) {
-            self.periods.insert((pod, now), Time::NEVER);
-            self.count += 1;
-        }
-    }
-    fn remove(&mut self, pod: PodId, now: Time) {
-        let last = self.periods.range_mut((pod, Time::ZERO)..=(pod, Time::NEVER)).next_back();
-        if let Some((_, until)) = last.filter(|(_, until)| **until == Time::NEVER) {
-            *until = now;
-            self.count -= 1;
-        }
-    }
-    /// Forgets when the pod was an endpoint before `now`. Call this when no earlier request to it is in flight.
-    fn clear_history_of(&mut self, pod: PodId, now: Time) {
-        let there = self.contains(pod);
-        let periods: Vec<Time> = self.periods_of(pod).map(|period| period.from).collect();
-        for from in periods {
-            self.periods.remove(&(pod, from));
-        }
-        if there {
-            self.periods.insert((pod, now), Time::NEVER);
-        }
-    }
-    /// Forgets endpoints that were removed by `before`. Does nothing until removed endpoints outnumber current ones.
-    fn prune_history(&mut self, before: Time) {
-        if self.periods.len() > 2 * self.count {
-            self.periods.retain(|_, until| *until > before);
-        }
-    }
-}
 
 impl InFlightRequestBatch {
     /// Returns the fraction of this interval's requests that went to or through the pod.
@@ -148,14 +55,10 @@ fn expand_even_traffic_split(
     endpoint_sets: &[EndpointSet],
     includes_period: impl Fn(EndpointPeriod) -> bool,
 ) -> Vec<RequestShare> {
-    let of = |(part, endpoint_set): (&f64, &EndpointSet)| {
-        let there = endpoint_set
-            .periods
-            .iter()
-            .filter(|((_, from), until)| includes_period(EndpointPeriod { from: *from, until: **until }));
-        there.map(|((pod, _), _)| (*pod, *part)).collect::<Vec<_>>()
-    };
-    let mut all: Vec<(PodId, f64)> = per_endpoint_fractions.iter().zip(endpoint_sets).flat_map(of).collect();
+    let mut all: Vec<(PodId, f64)> = Vec::new();
+    for (fraction, endpoint_set) in per_endpoint_fractions.iter().zip(endpoint_sets) {
+        all.extend(endpoint_set.pods_where(&includes_period).map(|pod| (pod, *fraction)));
+    }
     all.sort_by_key(|(pod, _)| *pod);
     all.dedup_by(|later, first| {
         let same = later.0 == first.0;
@@ -273,16 +176,10 @@ impl ClientGroup {
     }
 
     pub(super) fn first_serving_pod(&self) -> Option<PodId> {
-        let there = |endpoint_set: &EndpointSet| {
-            let first = endpoint_set
-                .periods
-                .iter()
-                .find(|((_, from), until)| EndpointPeriod { from: *from, until: **until }.is_ongoing());
-            first.map(|((pod, _), _)| *pod)
-        };
+        let first_pod = |endpoints: &EndpointSet| endpoints.pods_where(EndpointPeriod::is_ongoing).next();
         match &self.shares {
             TrafficSplit::PerPod(shares) => shares.first().map(|share| share.pod),
-            TrafficSplit::Even(_) => self.endpoint_sets.iter().filter_map(there).min(),
+            TrafficSplit::Even(_) => self.endpoint_sets.iter().filter_map(first_pod).min(),
         }
     }
 
@@ -314,16 +211,9 @@ impl ClientGroup {
     /// Returns the pods that may have in-flight requests, for a group that is tracked as spreading requests evenly over
     /// all endpoints.
     pub(super) fn pods_in_even_traffic_split(&self) -> impl Iterator<Item = PodId> + '_ {
-        let asked =
+        let has_requests =
             |period: EndpointPeriod| self.in_flight_intervals.iter().any(|past| period.contains(past.requests.from));
-        let of = move |endpoint_set: &'_ EndpointSet| {
-            let periods = endpoint_set
-                .periods
-                .iter()
-                .filter(|((_, from), until)| asked(EndpointPeriod { from: *from, until: **until }));
-            periods.map(|((pod, _), _)| *pod).collect::<Vec<PodId>>()
-        };
-        self.endpoint_sets.iter().flat_map(of)
+        self.endpoint_sets.iter().flat_map(move |endpoint_set| endpoint_set.pods_where(has_requests))
     }
 
     /// Removes the pod from the record of recently sent requests, because none of its requests is still in flight.

@@ -1,6 +1,5 @@
 //! Client groups: their clients, the pods that those can reach, and their open connections.
 
-use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
@@ -9,19 +8,21 @@ use super::TrafficEvent;
 use super::addressing::ClientAddressingState;
 use super::arrivals::ArrivalProcess;
 use super::backends::{Backends, ProcessStage};
+use super::batches::{InFlightRequestBatch, RequestBatch};
 use super::busy_connections::BusyConnectionDistribution;
+use super::client::{Client, ClientLocation, ClientRequestOutcomes};
 use super::connect_outcomes::ConnectOutcomes;
 use super::connections::ConnectionPool;
 use super::conntrack::StaleConntrack;
-use super::even_shares::{EndpointSet, TrafficSplit};
-use super::interval_outcomes::{InFlightRequestBatch, RequestBatch};
+use super::endpoint_history::EndpointSet;
 use super::ledger::RequestTotals;
 use super::mode::{RequestMode, request_simulation_mode};
-use super::outcome_totals::{ClientOutcomeTotals, ClientRequestOutcomes};
+use super::outcome_totals::ClientOutcomeTotals;
 use super::proxy_tier::ProxyTier;
+use super::request_shares::TrafficSplit;
+use super::request_table::SingleRequests;
 use super::routing_tables::RoutingTables;
 use super::service_time::ServiceTimes;
-use super::single_requests::SingleRequests;
 use super::target_classes::ForwardingClassSnapshot;
 use super::time_at_risk::{LossRisk, TimeAtRisk};
 use crate::base::{Name, Rate, Span, Time};
@@ -88,73 +89,6 @@ pub(super) struct ClientGroup {
     /// address.
     pub(super) addressing: Option<Box<ClientAddressingState>>,
     dns_or_conntrack_timer: Timer,
-}
-
-/// Where a client runs: on a node, in a pod or outside the cluster.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum ClientLocation {
-    Node(NodeId),
-    Pod(PodId, NodeId),
-    Outside,
-}
-
-/// One simulated client of a client group, with its own connection pool and conntrack entries.
-#[derive(Clone, Debug)]
-pub(super) struct Client {
-    pub(super) location: ClientLocation,
-    pub(super) name: Name,
-    pub(super) connect_outcomes: ConnectOutcomes,
-    /// The unresponsive pods that the client can select, each with its fraction of new connections.
-    pub(super) black_holed_pods: Arc<[(PodId, f64)]>,
-    pub(super) pool: ConnectionPool,
-    pub(super) stale_conntrack: StaleConntrack,
-    /// The change counter of `stale_conntrack` when this client's request loss probabilities were last computed. If the
-    /// counter has moved since, they are out of date.
-    counted_conntrack_version: u64,
-    contribution: ClientRequestOutcomes,
-    /// The client group's total keep-alive requests (actual, expected) when this client's pool was last updated.
-    sent_at_last_pool_update: (u64, f64),
-}
-
-impl ClientLocation {
-    /// Whether a change on node `changed_node` (`None`: anywhere in the cluster) affects a client at this location.
-    pub(super) fn is_affected_by(self, changed_node: Option<NodeId>) -> bool {
-        changed_node.is_none() || self.node().is_none() || self.node() == changed_node
-    }
-    pub(super) fn node(self) -> Option<NodeId> {
-        match self {
-            ClientLocation::Node(node) | ClientLocation::Pod(_, node) => Some(node),
-            ClientLocation::Outside => None,
-        }
-    }
-}
-
-impl Client {
-    /// Whether the client's connection pool is reopening connections with no risk of losing a request.
-    pub(super) fn is_refilling_pool(&self) -> bool {
-        self.contribution.is_refilling_pool
-    }
-    /// Returns how many requests the client's group has sent since the last call, as `(count, expected count)`.
-    /// `running_total` is the group's total so far.
-    pub(super) fn take_requests_since_last_call(&mut self, running_total: (u64, f64)) -> (u64, f64) {
-        let (count, mean) = std::mem::replace(&mut self.sent_at_last_pool_update, running_total);
-        (running_total.0 - count, running_total.1 - mean)
-    }
-    /// Returns the outcome probabilities of connections opened between `from` and `to`, including stale conntrack
-    /// entries.
-    pub(super) fn connect_outcomes_between(
-        &self,
-        from: Time,
-        to: Time,
-        backends: &Backends,
-    ) -> Cow<'_, ConnectOutcomes> {
-        let Some(node) = self.location.node() else { return Cow::Borrowed(&self.connect_outcomes) };
-        let met = self.stale_conntrack.hit_fractions(from, to);
-        match met.is_empty() {
-            true => Cow::Borrowed(&self.connect_outcomes),
-            false => Cow::Owned(self.connect_outcomes.with_stale_conntrack(&met, node, backends)),
-        }
-    }
 }
 
 impl ClientGroup {
@@ -239,26 +173,24 @@ impl ClientGroup {
         }
         let affects_all_clients = self.initial_connections_opened && self.update_busy_connection_dist(backends, ctx);
         let changed_node = if affects_all_clients { None } else { changed_node };
-        let (places, app) = (self.affected_client_range(changed_node), self.app);
+        let (places, app, client_count) = (self.affected_client_range(changed_node), self.app, self.clients.len());
         for place in places.clone() {
             let client = &mut self.clients[place];
             if !client.location.is_affected_by(changed_node) {
                 continue;
             }
-            match client.location {
-                ClientLocation::Node(node) | ClientLocation::Pod(_, node) if self.addressing.is_some() => {
-                    self.recompute_dns_based_outcomes(place, node, backends, views, ctx)
+            match (client.location.node(), &mut self.addressing) {
+                (Some(_), Some(addressing)) => {
+                    let rate = ctx.spec.groups[self.id].highest_rate().as_f64() / client_count as f64;
+                    addressing.recompute_connect_outcomes(client, app, rate, backends, views, ctx);
                 }
-                ClientLocation::Node(node) | ClientLocation::Pod(_, node) => {
-                    client.connect_outcomes.recompute_from_node(node, app, views, backends)
-                }
-                ClientLocation::Outside => {
+                (Some(node), None) => client.connect_outcomes.recompute_from_node(node, app, views, backends),
+                (None, _) => {
                     client.connect_outcomes =
                         ConnectOutcomes::for_external_clients(app, ctx.spec.groups[self.id].timeout, backends, ctx);
                     self.target_classes = client.connect_outcomes.forwarding_classes();
                 }
             }
-            let client = &mut self.clients[place];
             // Only TCP connections that kube-proxy translates leave conntrack entries that are never flushed.
             let leaves_entries = || self.addressing.is_none() && !ctx.store.layout().network.has_ebpf_proxy;
             if (!client.black_holed_pods.is_empty() || !client.connect_outcomes.failures.is_empty()) && leaves_entries()
@@ -547,8 +479,8 @@ impl ClientGroup {
     /// Sets a timer for the next DNS lookup of a client, or for when requests next start or stop hitting stale
     /// conntrack entries.
     fn schedule_dns_or_conntrack_timer(&mut self, ctx: &mut Ctx<'_>) {
-        let next = match self.addressing {
-            Some(_) => self.finish_dns_client_refresh(ctx.now),
+        let next = match &mut self.addressing {
+            Some(addressing) => addressing.retain_clients(&self.clients, ctx.now),
             None => self.expire_conntrack_entries(ctx.now),
         };
         if let Some(at) = next {

@@ -4,54 +4,23 @@
 //! remainder are answered. This is exact for Poisson arrivals if requests do not influence endpoint selection (marking
 //! of a Poisson process). Missing or unhealthy keep-alive connections are few, so they are simulated individually.
 
-use std::sync::Arc;
-
 use super::backends::Backends;
+use super::batches::{InFlightRequestBatch, RequestBatch};
 use super::connections::RequestCount;
-use super::even_shares::TrafficSplit;
-use super::groups::{Client, ClientGroup};
+use super::groups::ClientGroup;
+use super::in_flight_outcome::failure_detection_delay;
 use super::ledger::RequestTotals;
 use super::mode::RequestMode;
-use super::request_shares::RequestShare;
+use super::request_shares::{RequestShare, TrafficSplit};
 use super::service_time::ServiceTimes;
-use super::target_classes::ForwardingClassSnapshot;
 use super::time_at_risk::{LossRisk, loss_risk_sort_key};
-use crate::base::{Span, Time};
+use crate::base::Time;
 use crate::engine::Draw;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::fact::{Fact, LossCause};
 use crate::world::purpose::Purpose;
 use crate::world::spec::Connections;
-
-/// A batch of requests whose send times are spread between `from` and `to`.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct RequestBatch {
-    pub(super) from: Time,
-    pub(super) to: Time,
-    pub(super) count: u64,
-    pub(super) expected_count: f64,
-    /// Retries left after this attempt.
-    pub(super) retries_left: u32,
-    /// Whether this is a transparent resend by the client library, which does not count as an attempt.
-    pub(super) is_resend: bool,
-    /// Whether the requests were sent while the CPUs shared by all hosts were contended.
-    pub(super) is_cpu_contended: bool,
-}
-
-/// Requests sent during one past time interval. They are counted as answered but may still be in flight.
-#[derive(Clone, Debug)]
-pub(super) struct InFlightRequestBatch {
-    pub(super) requests: RequestBatch,
-    /// How the requests of this time interval were distributed over pods.
-    pub(super) shares: TrafficSplit,
-    /// The classes of equivalent load balancer targets that `shares` refers to.
-    pub(super) target_classes: Option<Arc<[ForwardingClassSnapshot]>>,
-    /// Number of clients that sent the requests.
-    pub(super) client_count: usize,
-    /// The fraction of the interval's requests that has not been interrupted.
-    pub(super) uninterrupted_fraction: f64,
-}
 
 /// The random streams used to assign outcomes to the requests of one time interval.
 struct RequestOutcomeRngs {
@@ -373,15 +342,6 @@ impl ClientGroup {
     }
 }
 
-impl Client {
-    fn record_stale_conntrack(&mut self, batch: &RequestBatch, attempts: f64, seconds: f64) {
-        if self.location.node().is_none() || seconds <= 0.0 {
-            return;
-        }
-        self.stale_conntrack.record_attempts(batch.from, batch.to, attempts / seconds, &self.black_holed_pods);
-    }
-}
-
 /// Returns the expected number of lost requests per cause, for a time interval in which no request was actually sent.
 /// The losses are not attributed to pods.
 fn expected_losses_by_cause(
@@ -394,19 +354,4 @@ fn expected_losses_by_cause(
     }
     let lost = LossCause::ALL.into_iter().zip(sums).filter(|(_, sum)| *sum > 0.0);
     lost.map(|(loss, sum)| ((None, loss), 0, expected_requests * sum)).collect()
-}
-
-/// Returns how long after an attempt the client notices that it failed.
-pub(super) fn failure_detection_delay(loss: LossCause, timeout: Span) -> Span {
-    match loss {
-        LossCause::BlackHole | LossCause::Overload => timeout,
-        // DNS failures are immediate: the query gets SERVFAIL, or is refused because the DNS Service has no endpoints.
-        LossCause::Dns
-        | LossCause::Refused
-        | LossCause::Reset
-        | LossCause::NoEndpoint
-        | LossCause::StreamDropped
-        | LossCause::NoTarget
-        | LossCause::ServerError => Span::ZERO,
-    }
 }

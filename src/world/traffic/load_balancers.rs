@@ -4,14 +4,13 @@ use std::sync::Arc;
 
 use super::Traffic;
 use super::backends::Backends;
+use super::batches::InFlightRequestBatch;
 use super::connect_outcomes::node_forwarding;
-use super::even_shares::TrafficSplit;
 use super::groups::ClientGroup;
-use super::interruptions::Interruption;
-use super::interval_outcomes::InFlightRequestBatch;
+use super::in_flight_outcome::Interruption;
 use super::ledger::RequestTotals;
 use super::mode::RequestMode;
-use super::request_shares::RequestShare;
+use super::request_shares::{RequestShare, TrafficSplit};
 use super::target_classes::{BalancerTargets, ClassId, ForwardingClassSnapshot, LbEntryTarget, LbForwardingHistory};
 use crate::base::Time;
 use crate::world::ids::{AppId, GroupId, NodeId};

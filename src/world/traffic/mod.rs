@@ -1,9 +1,28 @@
 //! Simulates workload processes and the requests that clients send to them.
 //!
-//! Each client group's requests are *settled* (counted and assigned an outcome) once per interval between changes that
-//! affect the group. There is no event per request, so the cost does not depend on the request rate. Pod state
-//! (`Backends`), the nodes' kube-proxy rules (`RoutingTables`) and the clients' connections (`ConnectionPool`) change
-//! only between intervals.
+//! # Algorithm: counting requests per interval
+//!
+//! Between two cluster changes, the probability that a request is lost is constant. So there is no event per request,
+//! and the cost does not depend on the request rate. A change to a pod, a node or its kube-proxy rules takes five
+//! steps. Each step is a set of methods on `ClientGroup` (in `groups`), kept in a file of its own:
+//!
+//! 1. Find the client groups that the change affects (`affected_groups`).
+//! 2. Count the requests that they sent since their last change, and sample how many were lost (`interval_outcomes`).
+//! 3. Fail the requests that are still in flight, if the change breaks their connections (`interruptions`).
+//! 4. Apply the change to the model's own copy of the cluster (`backends`, `routing_tables`, `target_classes`).
+//! 5. Recompute the loss probabilities for the next interval (`groups`, `downstream`, `even_shares`).
+//!
+//! This file, `process`, `load_balancers`, `dns`, `replicated` and `faults` receive the changes and run these steps.
+//! Requests that affect each other, through a queue or a retry budget, get events of their own instead of step 2
+//! (`mode`, `single_requests`, `request_table`). The other files hold the data that the steps work on:
+//!
+//! - Requests: `arrivals`, `service_time`, `batches`, `in_flight_outcome`, and the results (`ledger`, `time_at_risk`).
+//! - Probabilities: `connect_outcomes`, `balancer_retries`, `proxy_tier`, and their sums over a group's clients
+//!   (`outcome_totals`, `request_shares`, `endpoint_history`).
+//! - One `client`: its connection pool (`connections`, `mru_pool`, `busy_connections`), its `conntrack` entries, and
+//!   its use of DNS (`addressing`, `address_cache`, `dns_queries`).
+//!
+//! # Accuracy
 //!
 //! Given the cluster's history, results are exact for groups that use
 //! [`Connections::New`](crate::world::spec::Connections::New) with Poisson arrivals, including interrupted requests.
@@ -13,12 +32,10 @@
 //! - Keep-alive pools: each request takes a random slot. When requests are interrupted, a slot filled during an
 //!   interval counts as filled throughout. For a mostly busy pool, the number interrupted has the right mean but too
 //!   much variance.
-//! - A front tier (such as an ingress): its own latency is its median, and its backend is chosen at send time.
+//! - A proxy (such as an ingress controller): its own latency is its median, and its backend is chosen at send time.
 //! - Stale conntrack entries: tracked as expected values.
-//! - A resend after an interruption: settled with the next interval.
+//! - A resend after an interruption: counted with the next interval.
 //! - Service times that change mid-request: the request keeps the distribution that it was sent with.
-//!
-//! Requests are simulated individually where they affect each other: with queues and retry budgets.
 
 mod address_cache;
 mod addressing;
@@ -26,15 +43,20 @@ mod affected_groups;
 mod arrivals;
 mod backends;
 mod balancer_retries;
+mod batches;
 mod busy_connections;
+mod client;
 mod connect_outcomes;
 mod connections;
 mod conntrack;
 mod dns;
+mod dns_queries;
 mod downstream;
+mod endpoint_history;
 mod even_shares;
 mod faults;
 mod groups;
+mod in_flight_outcome;
 mod interruptions;
 mod interval_outcomes;
 mod ledger;
@@ -46,6 +68,7 @@ mod process;
 mod proxy_tier;
 mod replicated;
 mod request_shares;
+mod request_table;
 mod routing_tables;
 mod service_time;
 mod single_requests;
@@ -61,7 +84,9 @@ pub use ledger::{Latency, RequestTotals, RequestTotals as Ledger};
 use std::sync::Arc;
 
 use backends::{Backends, ProcessStage};
+use dns_queries::TimeIntervals;
 use groups::ClientGroup;
+use in_flight_outcome::Interruption;
 use routing_tables::{NAT_COMMIT_DELAY, ProxyRuleChanges, RoutingTables};
 use single_requests::PodQueues;
 
@@ -198,7 +223,7 @@ pub struct Traffic {
     cpu_contention_until: Time,
     skips_latency_percentiles: bool,
     /// The periods in which no pod of cluster DNS answered.
-    dns_outages: dns::TimeIntervals,
+    dns_outages: TimeIntervals,
 }
 
 impl Traffic {
@@ -241,7 +266,7 @@ impl Traffic {
             cpu_starved_nodes: Vec::new(),
             cpu_contention_until: Time::ZERO,
             skips_latency_percentiles: false,
-            dns_outages: dns::TimeIntervals::default(),
+            dns_outages: TimeIntervals::default(),
         };
         for pod in ctx.store.pods().ids() {
             if ctx.spec.apps[ctx.store.pods().app(pod)].router.is_some() {
@@ -284,7 +309,7 @@ impl Traffic {
                 self.handle_sigterm(pod, ctx)
             }
             TrafficEvent::Closes { pod, process } if self.is_current_process(pod, process) => {
-                self.close_listener(pod, interruptions::Interruption::CloseAnnounced, ctx);
+                self.close_listener(pod, Interruption::CloseAnnounced, ctx);
             }
             TrafficEvent::Exits { pod, process } if self.is_current_process(pod, process) => {
                 self.exit_when_idle(pod, ctx)

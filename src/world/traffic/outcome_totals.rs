@@ -5,34 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::backends::{Backends, ConnectResponse};
-use super::connections::ConnectionHealth;
-use super::groups::{Client, ClientLocation};
-use super::mode::RequestMode;
-use super::request_shares::{PackedRequestShare, RequestShare, RequestShareMultiset};
-use super::target_classes::LbEntryTarget;
-use super::time_at_risk::{LossRisk, loss_risk_sort_key};
-use crate::base::Time;
+use super::client::{ClientLocation, ClientRequestOutcomes};
+use super::request_shares::{RequestShare, RequestShareMultiset};
+use super::time_at_risk::LossRisk;
 use crate::world::ids::NodeId;
-use crate::world::messages::fact::LossCause;
-
-/// One client's probabilities of request success and loss, which are summed into `ClientOutcomeTotals`.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct ClientRequestOutcomes {
-    /// The distribution of the client's answered requests over pods, sorted.
-    request_shares: Vec<PackedRequestShare>,
-    /// The failure probabilities of the client's new connections. Empty if they change with each request or over time.
-    failures: Vec<(LossRisk, f64)>,
-    risks: Vec<LossRisk>,
-    all_requests_fail: bool,
-    can_connect: bool,
-    /// Whether the client's probability of losing a request changes with each request or over time. If so, it must be
-    /// recomputed for every time interval.
-    has_changing_odds: bool,
-    /// Whether the client is reopening connections with no risk of losing a request. Its pool is then updated lazily,
-    /// only when another change affects it.
-    pub(super) is_refilling_pool: bool,
-}
 
 /// The probabilities that requests succeed or are lost, summed over a group of identical clients.
 #[derive(Clone, Debug, Default)]
@@ -44,96 +20,6 @@ pub(super) struct ClientOutcomeTotals {
     connectable_client_count: usize,
     changing_clients: BTreeSet<ClientLocation>,
     refilling_clients: BTreeSet<ClientLocation>,
-}
-
-impl ClientRequestOutcomes {
-    /// Computes what one client contributes to its group's summed outcome probabilities, from its current state.
-    pub(super) fn from_client(
-        client: &Client,
-        mode: RequestMode,
-        idempotent: bool,
-        now: Time,
-        backends: &Backends,
-    ) -> ClientRequestOutcomes {
-        let holes = |((pod, loss), _): &(LossRisk, f64)| pod.is_some() && *loss == LossCause::BlackHole;
-        let from_node = client.location.node().is_some();
-        let has_stale = !client.stale_conntrack.is_empty();
-        let leaves = from_node && client.connect_outcomes.failures.iter().any(holes);
-        let streams = mode == RequestMode::Streams;
-        let moves = !streams && !client.pool.is_full_and_healthy(backends);
-        let safe =
-            client.connect_outcomes.failures.is_empty() && !has_stale && !client.pool.has_broken_connection(backends);
-        let refills = moves && safe;
-        let restless = has_stale || leaves || moves && !safe;
-        ClientRequestOutcomes {
-            request_shares: request_shares_by_pod(client, backends),
-            failures: if restless || safe { Vec::new() } else { client.connect_outcomes.failures.clone() },
-            risks: client_loss_risks(client, streams, idempotent, now, backends),
-            all_requests_fail: client.connect_outcomes.successes.is_empty()
-                && !client.pool.has_live_connection(backends),
-            can_connect: !client.connect_outcomes.successes.is_empty(),
-            has_changing_odds: restless && !streams,
-            is_refilling_pool: refills,
-        }
-    }
-}
-
-fn request_shares_by_pod(client: &Client, backends: &Backends) -> Vec<PackedRequestShare> {
-    let target = |via: Option<NodeId>| {
-        via.filter(|_| client.location == ClientLocation::Outside).map_or(LbEntryTarget::Direct, LbEntryTarget::Node)
-    };
-    let picked = client.pool.new_connection_fraction();
-    let new = if picked > 0.0 { client.connect_outcomes.successes.len() } else { 0 };
-    let mut flows: Vec<PackedRequestShare> = Vec::with_capacity(new + client.pool.open.len());
-    if picked > 0.0 {
-        for (via, paths) in client.connect_outcomes.successes_by_entry_target() {
-            flows.extend(paths.iter().map(|(path, part)| PackedRequestShare::new(via, path.pod, part * picked)));
-        }
-    }
-    let answered = client
-        .pool
-        .request_fractions()
-        .filter(|(open, _)| matches!(open.health(backends), ConnectionHealth::Live | ConnectionHealth::CloseAnnounced));
-    answered.for_each(|(open, part)| flows.push(PackedRequestShare::new(target(open.path.via), open.path.pod, part)));
-    flows.sort_unstable();
-    flows
-}
-
-/// Returns the ways in which a client's request, stream or next connection attempt can be lost.
-fn client_loss_risks(
-    client: &Client,
-    streams: bool,
-    idempotent: bool,
-    now: Time,
-    backends: &Backends,
-) -> Vec<LossRisk> {
-    let mut risks = Vec::new();
-    // A stream that fails to connect retries another pod, so failed connects can lose it only if no pod is reachable.
-    if !streams || client.connect_outcomes.successes.is_empty() {
-        risks.extend(client.connect_outcomes.failures.iter().map(|(risk, _)| *risk));
-    }
-    for open in &client.pool.open {
-        match open.health(backends) {
-            ConnectionHealth::Live | ConnectionHealth::CloseAnnounced => {}
-            ConnectionHealth::Unresponsive => risks.push((Some(open.path.pod), LossCause::BlackHole)),
-            ConnectionHealth::Reset if idempotent => {}
-            ConnectionHealth::Reset => risks.push((Some(open.path.pod), LossCause::Reset)),
-        }
-    }
-    if streams || risks.is_empty() && client.stale_conntrack.is_empty() {
-        return risks;
-    }
-    for pod in client.stale_conntrack.misroute_targets(now) {
-        match backends.connect_response(client.location.node(), pod) {
-            ConnectResponse::Accept => {}
-            ConnectResponse::Refuse => risks.push((Some(pod), LossCause::Refused)),
-            ConnectResponse::DropPackets => risks.push((Some(pod), LossCause::BlackHole)),
-        }
-    }
-    // Use the stable sort: it is fast here, because `risks` is a concatenation of already sorted lists.
-    risks.sort_by_key(loss_risk_sort_key);
-    risks.dedup();
-    risks
 }
 
 impl ClientOutcomeTotals {

@@ -5,9 +5,9 @@
 //! Poisson arrivals, both selections mark a Poisson process, so per-interval counts are exact.
 
 use super::backends::{Backends, ConnectResponse};
+use super::client::Client;
 use super::connect_outcomes::{ConnectOutcomes, ConnectionPath};
-use super::groups::Client;
-use super::interruptions::{InFlightOutcome, Interruption, RequestStage};
+use super::in_flight_outcome::{InFlightOutcome, Interruption, RequestStage};
 use super::request_shares::RequestShare;
 use super::routing_tables::{EndpointView, RoutingTables};
 use super::time_at_risk::LossRisk;

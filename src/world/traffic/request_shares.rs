@@ -21,6 +21,25 @@ impl RequestShare {
     }
 }
 
+/// How a client group's answered requests are distributed over pods.
+#[derive(Clone, Debug)]
+pub(super) enum TrafficSplit {
+    /// An explicit fraction of the requests for each pod.
+    PerPod(Arc<[RequestShare]>),
+    /// Equal shares: for each client, the fraction of the group's requests that it sends to each of its endpoints.
+    Even(Arc<[f64]>),
+}
+
+impl TrafficSplit {
+    /// Returns the explicit per-pod shares, or an empty slice for `TrafficSplit::Even`.
+    pub(super) fn per_pod_request_shares(&self) -> &[RequestShare] {
+        match self {
+            TrafficSplit::PerPod(shares) => shares,
+            TrafficSplit::Even(_) => &[],
+        }
+    }
+}
+
 /// The fraction of one client's requests that goes to a pod, optionally through a load balancer target. Packed into one
 /// integer that sorts by target, then pod, then fraction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -5,17 +5,20 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::TrafficEvent;
 use super::backends::Backends;
+use super::client::ClientLocation;
 use super::connect_outcomes::ConnectionPath;
 use super::connections::CheckoutResult;
-use super::groups::{ClientGroup, ClientLocation};
-use super::interruptions::{InFlightOutcome, Interruption, RequestStage, in_flight_outcome};
-use super::interval_outcomes::failure_detection_delay;
+use super::groups::ClientGroup;
+use super::in_flight_outcome::{
+    InFlightOutcome, Interruption, RequestStage, failure_detection_delay, in_flight_outcome,
+};
 use super::ledger::RequestTotals;
 use super::mode::RequestMode;
+use super::request_table::{SingleRequest, SingleRequestState};
 use super::service_time::service_time_dist;
 use super::time_at_risk::LossRisk;
-use crate::base::{Ratio, Span, Time};
-use crate::engine::{Draw, Timer};
+use crate::base::{Ratio, Span};
+use crate::engine::Draw;
 use crate::world::ids::{GroupId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
@@ -23,59 +26,6 @@ use crate::world::messages::fact::{Fact, LossCause};
 use crate::world::purpose::Purpose;
 use crate::world::spec::Connections;
 use crate::world::tables::targets::LbTarget;
-
-/// A client group's individually simulated requests that are in flight or waiting for a retry.
-#[derive(Clone, Debug, Default)]
-pub(super) struct SingleRequests {
-    slots: Vec<RequestSlot>,
-    free_slots: Vec<u32>,
-    /// Total requests sent. Also used as the key of each request's random samples.
-    sent: u64,
-    sent_since_rate_change: u64,
-    /// Total request retries so far, which count against the retry budget.
-    retried: u64,
-    arrival_timer: Timer,
-    arrival_scheduled: bool,
-}
-
-#[derive(Clone, Copy, Debug)]
-struct RequestSlot {
-    generation: u32,
-    request: Option<SingleRequest>,
-}
-
-/// One individually simulated request.
-#[derive(Clone, Copy, Debug)]
-struct SingleRequest {
-    sequence_number: u64,
-    location: ClientLocation,
-    started_at: Time,
-    retries_left: u32,
-    state: SingleRequestState,
-    /// The proxying pod (such as an ingress controller) that the request passes through.
-    proxy_pod: Option<PodId>,
-    /// The node whose kube-proxy rules selected the pod.
-    routing_node: Option<NodeId>,
-    /// The connection that the request holds until it completes. Set only for unbounded connection pools.
-    path: Option<ConnectionPath>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum SingleRequestState {
-    Processing(PodId),
-    Queued(PodId),
-    /// The request's new connection is black-holed. It waits until another connection becomes idle or it times out.
-    Connecting(Option<PodId>),
-    /// The last attempt failed, and the request is waiting for its retry.
-    Failed,
-}
-
-impl SingleRequest {
-    fn goes_through_lb_target(&self, target: LbTarget) -> bool {
-        let (SingleRequestState::Processing(pod) | SingleRequestState::Queued(pod)) = self.state else { return false };
-        ConnectionPath { via: self.routing_node, pod: self.proxy_pod.unwrap_or(pod) }.goes_through_lb_target(target)
-    }
-}
 
 /// The connection that a request uses and the pod that finally serves it.
 #[derive(Clone, Copy)]
@@ -96,71 +46,6 @@ pub(super) struct PodRequestQueue {
 
 /// The request queues of all pods with a concurrency limit.
 pub(super) type PodQueues = BTreeMap<PodId, PodRequestQueue>;
-
-impl SingleRequests {
-    fn insert(&mut self, request: SingleRequest) -> (u32, u32) {
-        let place = self.free_slots.pop().unwrap_or_else(|| {
-            self.slots.push(RequestSlot { generation: 0, request: None });
-            self.slots.len() as u32 - 1
-        });
-        let slab = &mut self.slots[place as usize];
-        slab.generation = slab.generation.wrapping_add(1);
-        slab.request = Some(request);
-        (place, slab.generation)
-    }
-    fn get(&self, slot_index: u32, generation: u32) -> Option<SingleRequest> {
-        self.slots.get(slot_index as usize).filter(|slab| slab.generation == generation).and_then(|slab| slab.request)
-    }
-    fn remove(&mut self, slot_index: u32) {
-        let slab = &mut self.slots[slot_index as usize];
-        slab.request = None;
-        slab.generation = slab.generation.wrapping_add(1);
-        self.free_slots.push(slot_index);
-    }
-    fn take_where(&mut self, predicate: impl Fn(&SingleRequest) -> bool) -> Vec<SingleRequest> {
-        let of = |slab: &RequestSlot| slab.request.filter(|call| predicate(call));
-        let found: Vec<(u32, SingleRequest)> =
-            self.slots.iter().enumerate().filter_map(|(place, slab)| Some((place as u32, of(slab)?))).collect();
-        found.iter().for_each(|(place, _)| self.remove(*place));
-        found.into_iter().map(|(_, call)| call).collect()
-    }
-    pub(super) fn any_in_flight_at_pod(&self, pod: PodId) -> bool {
-        let at = |call: &SingleRequest| match call.state {
-            SingleRequestState::Processing(on)
-            | SingleRequestState::Queued(on)
-            | SingleRequestState::Connecting(Some(on))
-                if on == pod =>
-            {
-                true
-            }
-            SingleRequestState::Failed => false,
-            SingleRequestState::Processing(_) | SingleRequestState::Queued(_) | SingleRequestState::Connecting(_) => {
-                call.proxy_pod == Some(pod)
-            }
-        };
-        self.slots.iter().any(|slab| slab.request.as_ref().is_some_and(at))
-    }
-    /// Whether any of the client's requests holds a pooled connection.
-    fn holds_connection(&self, location: ClientLocation) -> bool {
-        let holds = |call: &SingleRequest| {
-            call.location == location && call.path.is_some() && call.state != SingleRequestState::Failed
-        };
-        self.slots.iter().any(|slab| slab.request.as_ref().is_some_and(holds))
-    }
-    fn take_oldest_connecting(&mut self, location: ClientLocation) -> Option<SingleRequest> {
-        let opening = |slab: &RequestSlot| {
-            slab.request.filter(|it| it.location == location && matches!(it.state, SingleRequestState::Connecting(_)))
-        };
-        let found = self.slots.iter().enumerate().filter_map(|(place, slab)| Some((opening(slab)?, place as u32)));
-        let (call, place) = found.min_by_key(|(call, _)| call.sequence_number)?;
-        self.remove(place);
-        Some(call)
-    }
-    /// Drops all of the client's requests and returns how many there were.
-    pub(super) fn drop_requests_of_client(&mut self, location: ClientLocation) -> u64 {
-        self.take_where(|call| call.location == location).len() as u64
-    }
-}
 
 impl ClientGroup {
     /// Schedules the next arrival if the group's requests are simulated individually and none is scheduled.
@@ -353,10 +238,9 @@ impl ClientGroup {
         let answered_in = lasting + self.proxy_tier_latency(ctx);
         let gives_up_at = call.started_at + ctx.spec.groups[self.id].timeout;
         let in_time = ctx.now + answered_in <= gives_up_at;
-        if let Some(slab) = self.single_requests.slots.get_mut(slot_index as usize)
-            && (in_time || call.started_at == ctx.now)
-        {
-            slab.request = Some(SingleRequest { state: SingleRequestState::Processing(pod), ..call });
+        if in_time || call.started_at == ctx.now {
+            self.single_requests
+                .update(slot_index, SingleRequest { state: SingleRequestState::Processing(pod), ..call });
         }
         if in_time {
             let answered = TrafficEvent::Answered { group: self.id, call: slot_index, generation };
@@ -380,8 +264,7 @@ impl ClientGroup {
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
-        let Some(call) = self.single_requests.get(slot_index, generation) else { return };
-        self.single_requests.remove(slot_index);
+        let Some(call) = self.single_requests.take(slot_index, generation) else { return };
         ledger.in_flight -= 1;
         ledger.ok += 1;
         let (Some(path), Ok(client)) = (call.path, self.find_client(call.location)) else { return };
@@ -408,8 +291,7 @@ impl ClientGroup {
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
-        let Some(call) = self.single_requests.get(slot_index, generation) else { return };
-        self.single_requests.remove(slot_index);
+        let Some(call) = self.single_requests.take(slot_index, generation) else { return };
         match call.state {
             SingleRequestState::Queued(pod) => {
                 // Overload depends on the request rate, so count only this request's actual wait as time at risk of
@@ -443,11 +325,10 @@ impl ClientGroup {
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
-        let Some(call) = self.single_requests.get(slot_index, generation) else { return };
         if self.clients.is_empty() {
             return;
         }
-        self.single_requests.remove(slot_index);
+        let Some(call) = self.single_requests.take(slot_index, generation) else { return };
         self.attempt_request(call.sequence_number, call.retries_left, backends, queues, ledger, ctx);
     }
 

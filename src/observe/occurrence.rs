@@ -1,0 +1,12 @@
+//! A point in a run.
+
+use crate::base::Time;
+
+/// The time and simulation event at which something occurred, usually for the first time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Occurrence {
+    /// The simulated time of the occurrence.
+    pub at: Time,
+    /// The ID of the simulation event that was being processed.
+    pub event: u64,
+}

@@ -1,0 +1,198 @@
+//! One simulated client, and the probabilities that its requests are answered or lost.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use super::backends::{Backends, ConnectResponse};
+use super::batches::RequestBatch;
+use super::connect_outcomes::ConnectOutcomes;
+use super::connections::{ConnectionHealth, ConnectionPool};
+use super::conntrack::StaleConntrack;
+use super::mode::RequestMode;
+use super::request_shares::PackedRequestShare;
+use super::target_classes::LbEntryTarget;
+use super::time_at_risk::{LossRisk, loss_risk_sort_key};
+use crate::base::{Name, Time};
+use crate::world::ids::{NodeId, PodId};
+use crate::world::messages::fact::LossCause;
+
+/// Where a client runs: on a node, in a pod or outside the cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum ClientLocation {
+    Node(NodeId),
+    Pod(PodId, NodeId),
+    Outside,
+}
+
+/// One simulated client of a client group, with its own connection pool and conntrack entries.
+#[derive(Clone, Debug)]
+pub(super) struct Client {
+    pub(super) location: ClientLocation,
+    pub(super) name: Name,
+    pub(super) connect_outcomes: ConnectOutcomes,
+    /// The unresponsive pods that the client can select, each with its fraction of new connections.
+    pub(super) black_holed_pods: Arc<[(PodId, f64)]>,
+    pub(super) pool: ConnectionPool,
+    pub(super) stale_conntrack: StaleConntrack,
+    /// The change counter of `stale_conntrack` when this client's request loss probabilities were last computed. If the
+    /// counter has moved since, they are out of date.
+    pub(super) counted_conntrack_version: u64,
+    pub(super) contribution: ClientRequestOutcomes,
+    /// The client group's total keep-alive requests (actual, expected) when this client's pool was last updated.
+    pub(super) sent_at_last_pool_update: (u64, f64),
+}
+
+impl ClientLocation {
+    /// Whether a change on node `changed_node` (`None`: anywhere in the cluster) affects a client at this location.
+    pub(super) fn is_affected_by(self, changed_node: Option<NodeId>) -> bool {
+        changed_node.is_none() || self.node().is_none() || self.node() == changed_node
+    }
+    pub(super) fn node(self) -> Option<NodeId> {
+        match self {
+            ClientLocation::Node(node) | ClientLocation::Pod(_, node) => Some(node),
+            ClientLocation::Outside => None,
+        }
+    }
+}
+
+impl Client {
+    /// Whether the client's connection pool is reopening connections with no risk of losing a request.
+    pub(super) fn is_refilling_pool(&self) -> bool {
+        self.contribution.is_refilling_pool
+    }
+    /// Returns how many requests the client's group has sent since the last call, as `(count, expected count)`.
+    /// `running_total` is the group's total so far.
+    pub(super) fn take_requests_since_last_call(&mut self, running_total: (u64, f64)) -> (u64, f64) {
+        let (count, mean) = std::mem::replace(&mut self.sent_at_last_pool_update, running_total);
+        (running_total.0 - count, running_total.1 - mean)
+    }
+    /// Returns the outcome probabilities of connections opened between `from` and `to`, including stale conntrack
+    /// entries.
+    pub(super) fn connect_outcomes_between(
+        &self,
+        from: Time,
+        to: Time,
+        backends: &Backends,
+    ) -> Cow<'_, ConnectOutcomes> {
+        let Some(node) = self.location.node() else { return Cow::Borrowed(&self.connect_outcomes) };
+        let met = self.stale_conntrack.hit_fractions(from, to);
+        match met.is_empty() {
+            true => Cow::Borrowed(&self.connect_outcomes),
+            false => Cow::Owned(self.connect_outcomes.with_stale_conntrack(&met, node, backends)),
+        }
+    }
+    pub(super) fn record_stale_conntrack(&mut self, batch: &RequestBatch, attempts: f64, seconds: f64) {
+        if self.location.node().is_none() || seconds <= 0.0 {
+            return;
+        }
+        self.stale_conntrack.record_attempts(batch.from, batch.to, attempts / seconds, &self.black_holed_pods);
+    }
+}
+
+/// One client's probabilities of request success and loss, which are summed into `ClientOutcomeTotals`.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct ClientRequestOutcomes {
+    /// The distribution of the client's answered requests over pods, sorted.
+    pub(super) request_shares: Vec<PackedRequestShare>,
+    /// The failure probabilities of the client's new connections. Empty if they change with each request or over time.
+    pub(super) failures: Vec<(LossRisk, f64)>,
+    pub(super) risks: Vec<LossRisk>,
+    pub(super) all_requests_fail: bool,
+    pub(super) can_connect: bool,
+    /// Whether the client's probability of losing a request changes with each request or over time. If so, it must be
+    /// recomputed for every time interval.
+    pub(super) has_changing_odds: bool,
+    /// Whether the client is reopening connections with no risk of losing a request. Its pool is then updated lazily,
+    /// only when another change affects it.
+    pub(super) is_refilling_pool: bool,
+}
+
+impl ClientRequestOutcomes {
+    /// Computes what one client contributes to its group's summed outcome probabilities, from its current state.
+    pub(super) fn from_client(
+        client: &Client,
+        mode: RequestMode,
+        idempotent: bool,
+        now: Time,
+        backends: &Backends,
+    ) -> ClientRequestOutcomes {
+        let holes = |((pod, loss), _): &(LossRisk, f64)| pod.is_some() && *loss == LossCause::BlackHole;
+        let from_node = client.location.node().is_some();
+        let has_stale = !client.stale_conntrack.is_empty();
+        let leaves = from_node && client.connect_outcomes.failures.iter().any(holes);
+        let streams = mode == RequestMode::Streams;
+        let moves = !streams && !client.pool.is_full_and_healthy(backends);
+        let safe =
+            client.connect_outcomes.failures.is_empty() && !has_stale && !client.pool.has_broken_connection(backends);
+        let refills = moves && safe;
+        let restless = has_stale || leaves || moves && !safe;
+        ClientRequestOutcomes {
+            request_shares: request_shares_by_pod(client, backends),
+            failures: if restless || safe { Vec::new() } else { client.connect_outcomes.failures.clone() },
+            risks: client_loss_risks(client, streams, idempotent, now, backends),
+            all_requests_fail: client.connect_outcomes.successes.is_empty()
+                && !client.pool.has_live_connection(backends),
+            can_connect: !client.connect_outcomes.successes.is_empty(),
+            has_changing_odds: restless && !streams,
+            is_refilling_pool: refills,
+        }
+    }
+}
+
+fn request_shares_by_pod(client: &Client, backends: &Backends) -> Vec<PackedRequestShare> {
+    let target = |via: Option<NodeId>| {
+        via.filter(|_| client.location == ClientLocation::Outside).map_or(LbEntryTarget::Direct, LbEntryTarget::Node)
+    };
+    let picked = client.pool.new_connection_fraction();
+    let new = if picked > 0.0 { client.connect_outcomes.successes.len() } else { 0 };
+    let mut flows: Vec<PackedRequestShare> = Vec::with_capacity(new + client.pool.open.len());
+    if picked > 0.0 {
+        for (via, paths) in client.connect_outcomes.successes_by_entry_target() {
+            flows.extend(paths.iter().map(|(path, part)| PackedRequestShare::new(via, path.pod, part * picked)));
+        }
+    }
+    let answered = client
+        .pool
+        .request_fractions()
+        .filter(|(open, _)| matches!(open.health(backends), ConnectionHealth::Live | ConnectionHealth::CloseAnnounced));
+    answered.for_each(|(open, part)| flows.push(PackedRequestShare::new(target(open.path.via), open.path.pod, part)));
+    flows.sort_unstable();
+    flows
+}
+
+/// Returns the ways in which a client's request, stream or next connection attempt can be lost.
+fn client_loss_risks(
+    client: &Client,
+    streams: bool,
+    idempotent: bool,
+    now: Time,
+    backends: &Backends,
+) -> Vec<LossRisk> {
+    let mut risks = Vec::new();
+    // A stream that fails to connect retries another pod, so failed connects can lose it only if no pod is reachable.
+    if !streams || client.connect_outcomes.successes.is_empty() {
+        risks.extend(client.connect_outcomes.failures.iter().map(|(risk, _)| *risk));
+    }
+    for open in &client.pool.open {
+        match open.health(backends) {
+            ConnectionHealth::Live | ConnectionHealth::CloseAnnounced => {}
+            ConnectionHealth::Unresponsive => risks.push((Some(open.path.pod), LossCause::BlackHole)),
+            ConnectionHealth::Reset if idempotent => {}
+            ConnectionHealth::Reset => risks.push((Some(open.path.pod), LossCause::Reset)),
+        }
+    }
+    if streams || risks.is_empty() && client.stale_conntrack.is_empty() {
+        return risks;
+    }
+    for pod in client.stale_conntrack.misroute_targets(now) {
+        match backends.connect_response(client.location.node(), pod) {
+            ConnectResponse::Accept => {}
+            ConnectResponse::Refuse => risks.push((Some(pod), LossCause::Refused)),
+            ConnectResponse::DropPackets => risks.push((Some(pod), LossCause::BlackHole)),
+        }
+    }
+    // Use the stable sort: it is fast here, because `risks` is a concatenation of already sorted lists.
+    risks.sort_by_key(loss_risk_sort_key);
+    risks.dedup();
+    risks
+}

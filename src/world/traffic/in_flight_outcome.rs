@@ -1,0 +1,103 @@
+//! What happens to a request that is in flight when its pod shuts down or fails.
+
+use crate::base::Span;
+use crate::world::messages::fact::LossCause;
+use crate::world::spec::Connections;
+
+/// What a pod's shutdown step or failure does to its connections.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Interruption {
+    /// The process has exited, so all connections are reset.
+    ResetConnections,
+    /// The process keeps serving but tells clients to reconnect elsewhere: streams immediately, others in their next
+    /// response.
+    AnnounceClose,
+    /// The process stops accepting connections, closes idle ones and finishes in-flight requests.
+    CloseListener,
+    /// The process stops accepting connections, after all keep-alive clients have been told to reconnect.
+    CloseAnnounced,
+    /// The pod becomes unreachable, and its packets are dropped.
+    BlackHole,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum RequestStage {
+    /// The request is in transit to the pod: it was sent less than one network delay ago.
+    InTransit,
+    Processing,
+    /// The request waits in the listen backlog because shared CPUs are contended. The `Span` is the wait for `accept`,
+    /// so the request arrived less than that long ago.
+    ListenBacklog(Span),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum InFlightOutcome {
+    Unaffected,
+    /// The client library transparently resends the request on a new connection.
+    Resent,
+    Lost(LossCause),
+}
+
+/// Returns what `interruption` does to in-flight requests that have reached `stage`. Closing a connection with a
+/// request in transit is the idle-close race, after which only idempotent requests are resent (Go `net/http` Transport
+/// `shouldRetryRequest`, RFC 9110 section 9.2.2).
+pub(super) fn in_flight_outcome(
+    interruption: Interruption,
+    stage: RequestStage,
+    connections: Connections,
+    idempotent: bool,
+) -> InFlightOutcome {
+    let kept = match connections {
+        Connections::New => false,
+        Connections::KeptAlive { .. } | Connections::LastUsed | Connections::Stream { .. } => true,
+    };
+    match (interruption, stage) {
+        (
+            Interruption::BlackHole,
+            RequestStage::InTransit | RequestStage::Processing | RequestStage::ListenBacklog(_),
+        ) => InFlightOutcome::Lost(LossCause::BlackHole),
+        (Interruption::ResetConnections, RequestStage::Processing | RequestStage::ListenBacklog(_)) => {
+            InFlightOutcome::Lost(LossCause::Reset)
+        }
+        (
+            Interruption::AnnounceClose,
+            RequestStage::InTransit | RequestStage::Processing | RequestStage::ListenBacklog(_),
+        ) => InFlightOutcome::Unaffected,
+        // Closing a listening socket resets connections that it has not yet accepted: tcp(7), listen(2).
+        (Interruption::CloseListener | Interruption::CloseAnnounced, RequestStage::ListenBacklog(_)) if !kept => {
+            InFlightOutcome::Lost(LossCause::Reset)
+        }
+        (Interruption::CloseListener | Interruption::CloseAnnounced, RequestStage::ListenBacklog(_)) => {
+            InFlightOutcome::Unaffected
+        }
+        (Interruption::CloseListener | Interruption::CloseAnnounced, RequestStage::Processing) => {
+            InFlightOutcome::Unaffected
+        }
+        (
+            Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAnnounced,
+            RequestStage::InTransit,
+        ) if !kept => InFlightOutcome::Lost(LossCause::Refused),
+        (Interruption::CloseAnnounced, RequestStage::InTransit) => InFlightOutcome::Unaffected,
+        (Interruption::ResetConnections | Interruption::CloseListener, RequestStage::InTransit) if idempotent => {
+            InFlightOutcome::Resent
+        }
+        (Interruption::ResetConnections | Interruption::CloseListener, RequestStage::InTransit) => {
+            InFlightOutcome::Lost(LossCause::Reset)
+        }
+    }
+}
+
+/// Returns how long after an attempt the client notices that it failed.
+pub(super) fn failure_detection_delay(loss: LossCause, timeout: Span) -> Span {
+    match loss {
+        LossCause::BlackHole | LossCause::Overload => timeout,
+        // DNS failures are immediate: the query gets SERVFAIL, or is refused because the DNS Service has no endpoints.
+        LossCause::Dns
+        | LossCause::Refused
+        | LossCause::Reset
+        | LossCause::NoEndpoint
+        | LossCause::StreamDropped
+        | LossCause::NoTarget
+        | LossCause::ServerError => Span::ZERO,
+    }
+}
