@@ -42,15 +42,13 @@ impl ReplicatedAppHistories {
     #[inline(never)]
     pub(super) fn record_quorum_or_leader_event(&mut self, trace_event: &ObservedEvent) {
         if let Fact::AppQuorumIs { app, up, needed, lagging } = trace_event.fact {
-            let (history, state) = (
-                self.0.entry(app).or_default(),
-                QuorumState {
-                    trace_event: *trace_event,
-                    members_up: up,
-                    members_needed: needed,
-                    members_lagging: lagging,
-                },
-            );
+            let history = self.0.entry(app).or_default();
+            let state = QuorumState {
+                trace_event: *trace_event,
+                members_up: up,
+                members_needed: needed,
+                members_lagging: lagging,
+            };
             history.without_quorum.set(state.spare_members() < 0, trace_event.at);
             history.lowest_margin =
                 history.lowest_margin.filter(|known| known.spare_members() <= state.spare_members()).or(Some(state));

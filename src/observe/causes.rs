@@ -264,9 +264,7 @@ pub fn causal_chain_indices(trace: &Trace, last: usize) -> Vec<usize> {
     // event at which the risk began.
     let began = request_risk_start_index(trace, last).unwrap_or(last);
     let mut places = cause_indices(trace, began);
-    if let Some(EventSubject::Pod(pod)) =
-        CausalChainSubjects::from_event(&trace.records[last].fact, trace).pod.map(EventSubject::Pod)
-    {
+    if let Some(pod) = CausalChainSubjects::from_event(&trace.records[last].fact, trace).pod {
         let first = places.first().copied().unwrap_or(began);
         places
             .extend((first..last).filter(|place| event_subject(&trace.records[*place].fact) == EventSubject::Pod(pod)));
@@ -274,11 +272,8 @@ pub fn causal_chain_indices(trace: &Trace, last: usize) -> Vec<usize> {
     // If the chain starts with a client losing API access, its own node is not the cause. Look in the control plane.
     let first = places.first().copied().unwrap_or(last);
     if is_api_access_lost(trace, first) {
-        places.extend(collect_cause_indices(
-            CausalChainSubjects { is_about_control_plane: true, ..CausalChainSubjects::default() },
-            trace,
-            first,
-        ));
+        let control_plane = CausalChainSubjects { is_about_control_plane: true, ..CausalChainSubjects::default() };
+        places.extend(collect_cause_indices(control_plane, trace, first));
     }
     places.remove(&last);
     let mut chain = [last].into_iter().chain(places.into_iter().rev()).collect_vec();
@@ -317,11 +312,8 @@ fn cause_indices(trace: &Trace, effect_index: usize) -> BTreeSet<usize> {
     let places = collect_cause_indices(subjects, trace, effect_index);
     // Nothing happened to the pod itself, so either the path to the pod failed or the workload's other pods are gone.
     if places.is_empty() && pod_and_loss_cause(fact).is_some() {
-        let places = collect_cause_indices(
-            CausalChainSubjects { request_path: subjects.request_path, ..CausalChainSubjects::default() },
-            trace,
-            effect_index,
-        );
+        let whole_path = CausalChainSubjects { request_path: subjects.request_path, ..CausalChainSubjects::default() };
+        let places = collect_cause_indices(whole_path, trace, effect_index);
         return if places.is_empty() { endpoint_removal_causes(trace, effect_index) } else { places };
     }
     places
@@ -339,13 +331,11 @@ fn endpoint_removal_causes(trace: &Trace, effect_index: usize) -> BTreeSet<usize
         }
         _ => false,
     };
-    let gone = trace.records[..effect_index].iter().rposition(|record| has_gone(&record.fact));
-    gone.map_or_else(BTreeSet::new, |gone| {
-        collect_cause_indices(CausalChainSubjects::from_event(&trace.records[gone].fact, trace), trace, gone)
-            .into_iter()
-            .chain([gone])
-            .collect_set()
-    })
+    let Some(removal) = trace.records[..effect_index].iter().rposition(|record| has_gone(&record.fact)) else {
+        return BTreeSet::new();
+    };
+    let subjects = CausalChainSubjects::from_event(&trace.records[removal].fact, trace);
+    collect_cause_indices(subjects, trace, removal).into_iter().chain([removal]).collect_set()
 }
 
 /// Walks back from the event at `effect_index` and returns the indices of the events relevant to `subjects`, up to a
@@ -380,10 +370,8 @@ fn collect_cause_indices(mut subjects: CausalChainSubjects, trace: &Trace, effec
             match *fact {
                 // A pod is created to replace another or to scale up, so continue with the whole workload.
                 Fact::PodCreated { pod } => {
-                    subjects = CausalChainSubjects {
-                        app: trace.names.app_of.get(pod).copied(),
-                        ..CausalChainSubjects::default()
-                    }
+                    let app = trace.names.app_of.get(pod).copied();
+                    subjects = CausalChainSubjects { app, ..CausalChainSubjects::default() };
                 }
                 // The node that a pod was scheduled to does not explain its existence, so skip to its creation.
                 Fact::PodBound { pod, .. } => event = pod_creation_event_id(trace, pod).or(event),

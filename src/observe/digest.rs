@@ -234,15 +234,16 @@ fn write_fields(words: &mut [u64; 6], fields: &[u64]) -> usize {
 
 /// Encodes the fields of an etcd cluster event. Returns the number of words used, including the tag.
 fn encode_etcd_event(fact: &Fact, words: &mut [u64; 6]) -> usize {
+    let mut put = |fields: &[u64]| write_fields(words, fields);
     match *fact {
-        Fact::MemberIs { member, standing } => write_fields(words, &[encode_etcd_member(member), standing as u64]),
-        Fact::MemberCorrupt { member } => write_fields(words, &[encode_etcd_member(member)]),
-        Fact::QuorumIs { up, voters } => write_fields(words, &[u64::from(up), u64::from(voters)]),
+        Fact::MemberIs { member, standing } => put(&[encode_etcd_member(member), standing as u64]),
+        Fact::MemberCorrupt { member } => put(&[encode_etcd_member(member)]),
+        Fact::QuorumIs { up, voters } => put(&[u64::from(up), u64::from(voters)]),
         Fact::MemberRefused { member, version, cluster } => {
-            write_fields(words, &[encode_etcd_member(member), u64::from(version.minor), u64::from(cluster.minor)])
+            put(&[encode_etcd_member(member), u64::from(version.minor), u64::from(cluster.minor)])
         }
         Fact::Restored { age, writes, gone, back, nodes } => {
-            write_fields(words, &[age.as_nanos(), writes, u64::from(gone), u64::from(back), u64::from(nodes)])
+            put(&[age.as_nanos(), writes, u64::from(gone), u64::from(back), u64::from(nodes)])
         }
         _ => 1,
     }
@@ -250,39 +251,30 @@ fn encode_etcd_event(fact: &Fact, words: &mut [u64; 6]) -> usize {
 
 /// Encodes the fields of an API server or API client event. Returns the number of words used, including the tag.
 fn encode_api_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
+    let mut put = |fields: &[u64]| write_fields(words, fields);
     match *fact {
         Fact::SkewBroken { master: server, server: theirs, client } => {
-            write_fields(words, &[encode_etcd_member(server), u64::from(theirs.minor), u64::from(client.minor)])
+            put(&[encode_etcd_member(server), u64::from(theirs.minor), u64::from(client.minor)])
         }
-        Fact::ServerReady { master: server }
-        | Fact::ServerStopping { master: server }
-        | Fact::ServerStopped { master: server } => write_fields(words, &[encode_etcd_member(server)]),
-        Fact::ServerInRotation { master: server, used } => {
-            write_fields(words, &[encode_etcd_member(server), u64::from(used)])
+        Fact::ServerReady { master } | Fact::ServerStopping { master } | Fact::ServerStopped { master } => {
+            put(&[encode_etcd_member(master)])
         }
-        Fact::ApiServes { answering, in_rotation } => {
-            write_fields(words, &[u64::from(answering), u64::from(in_rotation)])
-        }
-        Fact::ApiFailed { error: why } => write_fields(words, &[encode_api_error(why)]),
+        Fact::ServerInRotation { master: server, used } => put(&[encode_etcd_member(server), u64::from(used)]),
+        Fact::ApiServes { answering, in_rotation } => put(&[u64::from(answering), u64::from(in_rotation)]),
+        Fact::ApiFailed { error: why } => put(&[encode_api_error(why)]),
         Fact::LeaseTaken { component: of, master: holder } | Fact::LeaseLost { component: of, master: holder } => {
-            write_fields(words, &[encode_component(of), encode_etcd_member(holder)])
+            put(&[encode_component(of), encode_etcd_member(holder)])
         }
-        Fact::Probed { probe, target, sent, result, took } => write_fields(
-            words,
-            &[
-                names.probe(probe).0,
-                encode_optional_etcd_member(target),
-                sent.nanos(),
-                encode_api_result(result),
-                took.as_nanos(),
-            ],
-        ),
+        Fact::Probed { probe, target, sent, result, took } => {
+            let (target, result) = (encode_optional_etcd_member(target), encode_api_result(result));
+            put(&[names.probe(probe).0, target, sent.nanos(), result, took.as_nanos()])
+        }
         Fact::ClientServed { client: of, served } => {
             let (kind, whose) = encode_api_client(of, names);
-            write_fields(words, &[kind, whose, u64::from(served)])
+            put(&[kind, whose, u64::from(served)])
         }
         Fact::WebhookFailed { webhook, master: server, loss, ignored } => {
-            write_fields(words, &[webhook.index() as u64, encode_etcd_member(server), loss as u64, u64::from(ignored)])
+            put(&[webhook.index() as u64, encode_etcd_member(server), loss as u64, u64::from(ignored)])
         }
         _ => 1,
     }
@@ -290,21 +282,18 @@ fn encode_api_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6])
 
 /// Encodes the fields of an instance or Node event. Returns the number of words used, including the tag.
 fn encode_node_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
+    let mut put = |fields: &[u64]| write_fields(words, fields);
     match *fact {
         Fact::MachineLaunched { node }
         | Fact::MachineStopping { node }
         | Fact::MachineOff { node }
         | Fact::MachineUp { node }
-        | Fact::NodeDeleted { node } => write_fields(words, &[names.node(node).0]),
-        Fact::NodeRegistered { node, version: its } => write_fields(words, &[names.node(node).0, encode_version(its)]),
-        Fact::NodeReadyIs { node, ready: said } => {
-            write_fields(words, &[names.node(node).0, encode_node_readiness(said)])
-        }
-        Fact::NodeCordoned { node, unschedulable } => {
-            write_fields(words, &[names.node(node).0, u64::from(unschedulable)])
-        }
+        | Fact::NodeDeleted { node } => put(&[names.node(node).0]),
+        Fact::NodeRegistered { node, version: its } => put(&[names.node(node).0, encode_version(its)]),
+        Fact::NodeReadyIs { node, ready: said } => put(&[names.node(node).0, encode_node_readiness(said)]),
+        Fact::NodeCordoned { node, unschedulable } => put(&[names.node(node).0, u64::from(unschedulable)]),
         Fact::LaunchRefused { pool, slot, why } => {
-            write_fields(words, &[encode_optional_pool(pool, names), u64::from(slot), why as u64])
+            put(&[encode_optional_pool(pool, names), u64::from(slot), why as u64])
         }
         _ => 1,
     }
@@ -312,35 +301,32 @@ fn encode_node_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]
 
 /// Encodes the fields of an upgrade or rollout event. Returns the number of words used, including the tag.
 fn encode_upgrade_or_rollout_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
+    let mut put = |fields: &[u64]| write_fields(words, fields);
     match *fact {
         Fact::StepBegan { actor, unit: of, phase } | Fact::StepEnded { actor, unit: of, phase } => {
-            write_fields(words, &[actor.index() as u64, encode_upgrade_target(of, names), phase as u64])
+            put(&[actor.index() as u64, encode_upgrade_target(of, names), phase as u64])
         }
-        Fact::PlanEnded { actor, completed } => write_fields(words, &[actor.index() as u64, u64::from(completed)]),
-        Fact::RolloutStalled { app } => write_fields(words, &[names.app(app).0]),
-        Fact::AppScaled { app, replicas } => write_fields(words, &[names.app(app).0, u64::from(replicas)]),
-        Fact::RolloutIs { app, stage, percent } => {
-            write_fields(words, &[names.app(app).0, stage as u64, u64::from(percent)])
-        }
+        Fact::PlanEnded { actor, completed } => put(&[actor.index() as u64, u64::from(completed)]),
+        Fact::RolloutStalled { app } => put(&[names.app(app).0]),
+        Fact::AppScaled { app, replicas } => put(&[names.app(app).0, u64::from(replicas)]),
+        Fact::RolloutIs { app, stage, percent } => put(&[names.app(app).0, stage as u64, u64::from(percent)]),
         _ => 1,
     }
 }
 
 /// Encodes the fields of an event about lost or at-risk requests. Returns the number of words used, including the tag.
 fn encode_request_loss_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
-    let whose = |group, pod, loss| (names.group(group).0, encode_optional_pod(pod, names), loss as u64);
+    let mut put = |fields: &[u64]| write_fields(words, fields);
+    let (group_name, pod_name) = (|group| names.group(group).0, |pod| encode_optional_pod(pod, names));
     match *fact {
         Fact::RequestsLost { group, pod, loss, count, since } => {
-            let (group, pod, loss) = whose(group, pod, loss);
-            write_fields(words, &[group, pod, loss, count, since.nanos()])
+            put(&[group_name(group), pod_name(pod), loss as u64, count, since.nanos()])
         }
         Fact::Exposed { group, pod, loss, lasting } => {
-            let (group, pod, loss) = whose(group, pod, loss);
-            write_fields(words, &[group, pod, loss, lasting.as_nanos()])
+            put(&[group_name(group), pod_name(pod), loss as u64, lasting.as_nanos()])
         }
         Fact::ExposureBegan { group, pod, loss } | Fact::ExposureEnded { group, pod, loss } => {
-            let (group, pod, loss) = whose(group, pod, loss);
-            write_fields(words, &[group, pod, loss])
+            put(&[group_name(group), pod_name(pod), loss as u64])
         }
         _ => 1,
     }
@@ -349,14 +335,13 @@ fn encode_request_loss_event(fact: &Fact, names: &impl StableNames, words: &mut 
 /// Encodes the fields of an event about a replicated application or its operator. Returns the number of words used,
 /// including the tag.
 fn encode_replicated_app_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
+    let mut put = |fields: &[u64]| write_fields(words, fields);
     match *fact {
         Fact::AppQuorumIs { app, up, needed, lagging } => {
-            write_fields(words, &[names.app(app).0, u64::from(up), u64::from(needed), u64::from(lagging)])
+            put(&[names.app(app).0, u64::from(up), u64::from(needed), u64::from(lagging)])
         }
-        Fact::AppLeaderIs { app, leader } => {
-            write_fields(words, &[names.app(app).0, encode_optional_pod(leader, names)])
-        }
-        Fact::EvictionDenied { pod, webhook } => write_fields(words, &[names.pod(pod).0, webhook.index() as u64]),
+        Fact::AppLeaderIs { app, leader } => put(&[names.app(app).0, encode_optional_pod(leader, names)]),
+        Fact::EvictionDenied { pod, webhook } => put(&[names.pod(pod).0, webhook.index() as u64]),
         _ => 1,
     }
 }
@@ -364,6 +349,7 @@ fn encode_replicated_app_event(fact: &Fact, names: &impl StableNames, words: &mu
 /// Encodes a trace event into `words`, tag first, and returns the number of words used.
 fn encode_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
     words[0] = event_digest_tag(fact);
+    let mut put = |fields: &[u64]| write_fields(words, fields);
     match *fact {
         Fact::PodCreated { pod }
         | Fact::PodStarted { pod }
@@ -379,12 +365,12 @@ fn encode_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> 
         | Fact::PodGone { pod }
         | Fact::PodInSync { pod }
         | Fact::OperatorDeletes { pod }
-        | Fact::Evicted { pod } => write_fields(words, &[names.pod(pod).0]),
-        Fact::PodPreempted { pod, by } => write_fields(words, &[names.pod(pod).0, names.pod(by).0]),
-        Fact::PodBound { pod, node } => write_fields(words, &[names.pod(pod).0, names.node(node).0]),
-        Fact::PodReady { pod, ready } => write_fields(words, &[names.pod(pod).0, u64::from(ready)]),
-        Fact::EndpointSet { pod, endpoint } => write_fields(words, &[names.pod(pod).0, encode_endpoint(endpoint)]),
-        Fact::RulesProgrammed { node, app } => write_fields(words, &[names.node(node).0, names.app(app).0]),
+        | Fact::Evicted { pod } => put(&[names.pod(pod).0]),
+        Fact::PodPreempted { pod, by } => put(&[names.pod(pod).0, names.pod(by).0]),
+        Fact::PodBound { pod, node } => put(&[names.pod(pod).0, names.node(node).0]),
+        Fact::PodReady { pod, ready } => put(&[names.pod(pod).0, u64::from(ready)]),
+        Fact::EndpointSet { pod, endpoint } => put(&[names.pod(pod).0, encode_endpoint(endpoint)]),
+        Fact::RulesProgrammed { node, app } => put(&[names.node(node).0, names.app(app).0]),
         Fact::MachineLaunched { .. }
         | Fact::MachineStopping { .. }
         | Fact::MachineOff { .. }
@@ -394,12 +380,11 @@ fn encode_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> 
         | Fact::NodeReadyIs { .. }
         | Fact::NodeCordoned { .. }
         | Fact::NodeDeleted { .. } => encode_node_event(fact, names, words),
-        Fact::EvictionRefused { pod, error: why } => write_fields(words, &[names.pod(pod).0, encode_api_error(why)]),
-        Fact::MemberStarted { member } | Fact::MemberStopped { member } => {
-            write_fields(words, &[encode_etcd_member(member)])
+        Fact::EvictionRefused { pod, error: why } => put(&[names.pod(pod).0, encode_api_error(why)]),
+        Fact::MemberStarted { member } | Fact::MemberStopped { member } => put(&[encode_etcd_member(member)]),
+        Fact::MemberLeads { member, term } | Fact::MemberYields { member, term } => {
+            put(&[encode_etcd_member(member), term])
         }
-        Fact::MemberLeads { member, term } => write_fields(words, &[encode_etcd_member(member), term]),
-        Fact::MemberYields { member, term } => write_fields(words, &[encode_etcd_member(member), term]),
         Fact::SnapshotTaken
         | Fact::QuorumIs { .. }
         | Fact::Restored { .. }
@@ -427,7 +412,7 @@ fn encode_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> 
         Fact::AppQuorumIs { .. } | Fact::AppLeaderIs { .. } | Fact::EvictionDenied { .. } => {
             encode_replicated_app_event(fact, names, words)
         }
-        Fact::RouterFollows { pod, app } => write_fields(words, &[names.pod(pod).0, names.app(app).0]),
-        Fact::FaultStruck { fault } | Fact::FaultRepaired { fault } => write_fields(words, &[fault.index() as u64]),
+        Fact::RouterFollows { pod, app } => put(&[names.pod(pod).0, names.app(app).0]),
+        Fact::FaultStruck { fault } | Fact::FaultRepaired { fault } => put(&[fault.index() as u64]),
     }
 }

@@ -39,11 +39,8 @@ impl ControlPlaneFailovers {
             }
             Fact::LeaseTaken { component: Component::ControllerManager, .. } => {
                 let from = self.leaderless_since.take().unwrap_or(now);
-                self.completed.push(ControlPlaneFailover {
-                    kind: ControlPlaneFailoverKind::LeaderFailover,
-                    from,
-                    to: now,
-                });
+                let kind = ControlPlaneFailoverKind::LeaderFailover;
+                self.completed.push(ControlPlaneFailover { kind, from, to: now });
             }
             Fact::ServerStopping { master } | Fact::MemberStopped { member: master } => {
                 self.begin_api_reconnection(master, now)
@@ -71,11 +68,8 @@ impl ControlPlaneFailovers {
     fn end_api_reconnection(&mut self, control_plane_node: MasterId, now: Time) {
         if let Some(index) = self.impaired_api_servers.iter().position(|(other, _)| *other == control_plane_node) {
             let (_, from) = self.impaired_api_servers.swap_remove(index);
-            self.completed.push(ControlPlaneFailover {
-                kind: ControlPlaneFailoverKind::ApiReconnection,
-                from,
-                to: now,
-            });
+            let kind = ControlPlaneFailoverKind::ApiReconnection;
+            self.completed.push(ControlPlaneFailover { kind, from, to: now });
         }
     }
 }

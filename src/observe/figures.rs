@@ -273,17 +273,12 @@ impl RunStatistics {
             Fact::StepBegan { actor, unit, phase } => {
                 self.record_upgrade_progress(heard.at);
                 self.steps_in_progress.push((unit, self.steps.len()));
-                push_growing_in_large_steps(
-                    &mut self.steps,
-                    StepSpan { actor, unit, phase, start: heard.at, end: None },
-                );
+                let step = StepSpan { actor, unit, phase, start: heard.at, end: None };
+                push_growing_in_large_steps(&mut self.steps, step);
             }
             Fact::StepEnded { actor, unit, phase } => self.on_step_ended(actor, unit, phase, heard.at),
             Fact::RolloutStalled { app } => self.stalled.push((app, first)),
-            Fact::SkewBroken { .. } => {
-                self.skew.0 += 1;
-                self.skew.1 = self.skew.1.or(Some(first));
-            }
+            Fact::SkewBroken { .. } => self.skew = (self.skew.0 + 1, self.skew.1.or(Some(first))),
             Fact::ExposureBegan { .. } => {
                 self.exposed.begin(heard.at);
                 self.first_exposed = self.first_exposed.or(Some(first));
@@ -353,9 +348,7 @@ impl RunStatistics {
         self.quorum.margin_min = self.quorum.margin_min.min(margin);
         self.quorum.up_min = self.quorum.up_min.min(members_up);
         self.quorum.broken.set(margin < 0, occurrence.at);
-        if margin < 0 {
-            self.quorum.first_break = self.quorum.first_break.or(Some(occurrence));
-        }
+        self.quorum.first_break = self.quorum.first_break.or((margin < 0).then_some(occurrence));
     }
 
     fn adjust_healthy_count(&mut self, app: AppId, increment: bool, occurrence: Occurrence) {

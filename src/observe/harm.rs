@@ -102,11 +102,8 @@ impl WorkloadImpact {
             duration: now.since(down.start_event.at),
             recovery_stages: vec![],
         };
-        self.longest_downtime
-            .clone()
-            .into_iter()
-            .chain(self.current_downtime.as_ref().map(open))
-            .max_by_key(|down| down.duration)
+        let current = self.current_downtime.as_ref().map(open);
+        self.longest_downtime.clone().into_iter().chain(current).max_by_key(|down| down.duration)
     }
 }
 
@@ -180,11 +177,8 @@ impl ImpactTracker {
         trace_event: &ObservedEvent,
         state: RunState<'_>,
     ) -> &mut AffectedRequests {
-        let (app, symptom) = self
-            .attributed_failures
-            .get(&failure_path)
-            .copied()
-            .unwrap_or_else(|| self.attribute_to_workload(failure_path, state));
+        let known = self.attributed_failures.get(&failure_path).copied();
+        let (app, symptom) = known.unwrap_or_else(|| self.attribute_to_workload(failure_path, state));
         self.attributed_failures.insert(failure_path, (app, symptom));
         let harm = self.workloads.entry(app).or_default();
         harm.client_groups.insert(failure_path.0);

@@ -429,10 +429,8 @@ mod tests {
         assert_eq!(hear(Span::secs(3), Fact::PodKilled { pod: TEST_POD_ID }), Ok(()));
         assert_eq!(hear(Span::secs(4), Fact::PodTerminating { pod: TEST_POD_ID }), Ok(()));
         let after = Span::millis(1_999);
-        assert_eq!(
-            hear(Span::secs(4) + after, Fact::PodKilled { pod: TEST_POD_ID }),
-            Err(SelfCheckFailure::Grace { pod: TEST_POD_ID, after })
-        );
+        let killed = hear(Span::secs(4) + after, Fact::PodKilled { pod: TEST_POD_ID });
+        assert_eq!(killed, Err(SelfCheckFailure::Grace { pod: TEST_POD_ID, after }));
     }
 
     #[test]

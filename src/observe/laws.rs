@@ -339,26 +339,18 @@ pub(crate) fn check_app_quorum(
 fn check_request_loss_risk_time(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
     objective.max_exposed.filter(|most| evidence.exposed > *most)?;
     let first = evidence.figures.first_exposed.unwrap_or(OCCURRENCE_AT_RUN_START);
-    let message = match evidence.exposed < Span::millis(1) {
-        true => format!("at risk of dropping requests for less than 1 ms ({} lost in this run)", evidence.lost),
-        false => {
-            let exposed = evidence.exposed.as_secs_f64();
-            format!("at risk of dropping requests for {exposed:.3} s ({} lost in this run)", evidence.lost)
-        }
+    let duration = match evidence.exposed < Span::millis(1) {
+        true => "less than 1 ms".to_owned(),
+        false => format!("{:.3} s", evidence.exposed.as_secs_f64()),
     };
+    let message = format!("at risk of dropping requests for {duration} ({} lost in this run)", evidence.lost);
     Some(InvariantViolation { first, message })
 }
 
 fn check_lost_requests(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
     objective.max_lost.filter(|most| evidence.lost > *most)?;
-    let first = evidence
-        .figures
-        .first_lost
-        .iter()
-        .flatten()
-        .min_by_key(|first| first.at)
-        .copied()
-        .unwrap_or(OCCURRENCE_AT_RUN_START);
+    let earliest = evidence.figures.first_lost.iter().flatten().min_by_key(|first| first.at);
+    let first = earliest.copied().unwrap_or(OCCURRENCE_AT_RUN_START);
     Some(InvariantViolation { first, message: format!("{} requests were lost", evidence.lost) })
 }
 
@@ -505,9 +497,7 @@ mod tests {
         };
         let strict = Objective::default();
         assert!(check_upgrade_completion(&evidence, &strict).is_some());
-        assert!(
-            check_upgrade_completion(&evidence, &Objective { completion: Completion::MayStopSafely, ..strict })
-                .is_none()
-        );
+        let lenient = Objective { completion: Completion::MayStopSafely, ..strict };
+        assert!(check_upgrade_completion(&evidence, &lenient).is_none());
     }
 }

@@ -54,15 +54,12 @@ impl ConditionTimer {
                 self.occurrences += 1;
             }
             (Some(since), false) => {
-                self.add_duration(now.since(since));
+                self.total += now.since(since);
+                self.longest = self.longest.max(now.since(since));
                 self.true_since = None;
             }
             (None, false) | (Some(_), true) => {}
         }
-    }
-    fn add_duration(&mut self, duration: Span) {
-        self.total += duration;
-        self.longest = self.longest.max(duration);
     }
     /// Returns the total time, the longest period and the number of periods, as if the run ended at `now`.
     pub fn figures(mut self, now: Time) -> (Span, Span, u64) {

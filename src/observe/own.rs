@@ -219,24 +219,14 @@ mod tests {
             first: Occurrence { at: Time::ZERO + Span::secs(at), event },
             message: message.to_owned(),
         };
+        let at_end = |message| breach(5, u64::MAX, message);
+        let young = breach(2, 2, "custom invariant `young` was violated");
+        let ancient = at_end("custom invariant `ancient` was never satisfied during the run");
+        let older = at_end("custom invariant `older` was never satisfied, so the run did not exercise it");
         let expected = vec![
-            ("young", InvariantFailure::Broken(breach(2, 2, "custom invariant `young` was violated"))),
-            (
-                "ancient",
-                InvariantFailure::Broken(breach(
-                    5,
-                    u64::MAX,
-                    "custom invariant `ancient` was never satisfied during the run",
-                )),
-            ),
-            (
-                "older",
-                InvariantFailure::NotExercised(breach(
-                    5,
-                    u64::MAX,
-                    "custom invariant `older` was never satisfied, so the run did not exercise it",
-                )),
-            ),
+            ("young", InvariantFailure::Broken(young)),
+            ("ancient", InvariantFailure::Broken(ancient)),
+            ("older", InvariantFailure::NotExercised(older)),
         ];
         assert_eq!(watched.shown(Time::ZERO + Span::secs(5)).collect::<Vec<_>>(), expected);
     }

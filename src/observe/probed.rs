@@ -60,10 +60,7 @@ impl ProbeSeries {
         self.slow += u64::from(took > SLOW_PROBE_THRESHOLD);
         self.slowest = self.slowest.max(took);
         let at = sent + took;
-        let Some(last) = self.last_success_at else {
-            self.last_success_at = Some(at);
-            return;
-        };
+        let Some(last) = self.last_success_at.replace(at) else { return };
         let gap = at.since(last);
         if self.longest_gap.is_none_or(|(longest, _)| gap > longest) {
             self.longest_gap = Some((gap, last));

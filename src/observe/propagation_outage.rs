@@ -57,9 +57,8 @@ enum PodStatusPropagator {
 
 impl PodStatusPropagator {
     fn runs_on(self, host: Option<NodeId>) -> bool {
-        matches!(self, PodStatusPropagator::Client(
-            ClientKind::Kubelet(node) | ClientKind::Proxy(node) | ClientKind::Router(_, node)
-        )
+        let PodStatusPropagator::Client(client) = self else { return false };
+        matches!(client, ClientKind::Kubelet(node) | ClientKind::Proxy(node) | ClientKind::Router(_, node)
             if Some(node) == host)
     }
 }
@@ -127,20 +126,16 @@ fn pair_into_periods<T: PartialEq>(
     trace: &Trace,
     as_start_or_end: impl Fn(&Fact) -> Option<(T, bool)>,
 ) -> Vec<(T, TracePeriod)> {
+    let period = |start_event_index, end_event_index| TracePeriod { start_event_index, end_event_index };
     let (mut all, mut open) = (Vec::new(), Vec::<(T, usize)>::new());
     for (place, record) in trace.records.iter().enumerate() {
         let Some((thing, begins)) = as_start_or_end(&record.fact) else { continue };
         match (open.iter().position(|(other, _)| *other == thing), begins) {
             (None, true) => open.push((thing, place)),
-            (Some(known), false) => all.push((
-                thing,
-                TracePeriod { start_event_index: open.swap_remove(known).1, end_event_index: Some(place) },
-            )),
+            (Some(known), false) => all.push((thing, period(open.swap_remove(known).1, Some(place)))),
             (Some(_), true) | (None, false) => {}
         }
     }
-    all.extend(
-        open.into_iter().map(|(thing, from)| (thing, TracePeriod { start_event_index: from, end_event_index: None })),
-    );
+    all.extend(open.into_iter().map(|(thing, from)| (thing, period(from, None))));
     all
 }

@@ -45,10 +45,7 @@ impl PodRemovalAttribution {
     /// The number of pods of `apps` that failed too recently for the eviction at `occurrence` to account for them.
     pub(super) fn pod_failures_racing_eviction(&self, apps: &[AppId], occurrence: Occurrence) -> u32 {
         let races = |(app, at): &&(AppId, Time)| apps.contains(app) && occurrence.at.since(*at) <= PDB_STATUS_LAG;
-        if self.last_eviction_event == Some(occurrence.event) {
-            self.recent_pod_failures.iter().filter(races).count() as u32
-        } else {
-            0
-        }
+        let is_eviction = self.last_eviction_event == Some(occurrence.event);
+        if is_eviction { self.recent_pod_failures.iter().filter(races).count() as u32 } else { 0 }
     }
 }

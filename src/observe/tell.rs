@@ -170,11 +170,7 @@ fn describe_api_client_event(fact: &Fact, names: &DisplayNames) -> Option<String
         ClientKind::Elected(of, on) => format!("{} on master-{}", component_name(of), on.index() + 1),
         ClientKind::Operator(_) => "the operator's API client".to_owned(),
     };
-    Some(if served {
-        format!("{who} connected to the API server")
-    } else {
-        format!("{who} lost access to the API server")
-    })
+    Some(format!("{who} {} the API server", if served { "connected to" } else { "lost access to" }))
 }
 
 fn describe_rollout(app: &str, stage: RolloutStage, percent: u32) -> String {
@@ -209,12 +205,8 @@ fn describe_request_event(fact: &Fact, names: &DisplayNames) -> Option<String> {
                 true => "less than 1 ms".to_owned(),
                 false => format!("{:.3} s", lasting.as_secs_f64()),
             };
-            format!(
-                "requests from {} were at risk of being dropped{} for {lasting} ({})",
-                group(of),
-                at_pod(at),
-                loss.name()
-            )
+            let (group, at_pod) = (group(of), at_pod(at));
+            format!("requests from {group} were at risk of being dropped{at_pod} for {lasting} ({})", loss.name())
         }
         Fact::ExposureBegan { group: of, pod: at, loss } => {
             format!("requests from {} are now at risk of being dropped{} ({})", group(of), at_pod(at), loss.name())
@@ -270,10 +262,7 @@ pub fn fact(fact: &Fact, names: &DisplayNames) -> String {
         Fact::NodeRegistered { node: at, version } => {
             format!("node {} registered with version {version}", node_name(names, at))
         }
-        Fact::RolloutStalled { app } => {
-            let app = workload_name(names, app);
-            format!("the rollout of {app} exceeded its progress deadline")
-        }
+        Fact::RolloutStalled { app } => describe_rollout(workload_name(names, app), RolloutStage::Late, 0),
         Fact::RulesProgrammed { node: at, app } => {
             format!("kube-proxy on {} updated its rules for {}", node_name(names, at), workload_name(names, app))
         }

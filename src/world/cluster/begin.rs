@@ -20,7 +20,7 @@ use crate::world::components::routers::Routers;
 use crate::world::components::scheduler::{Filter, Schedulers};
 use crate::world::components::static_pods::StaticPods;
 use crate::world::ids::{ClientId, MasterId, NodeId, PoolId, ZoneId};
-use crate::world::messages::effects::{Ctx, Effects};
+use crate::world::messages::effects::{Ctx, Effects, Notice};
 use crate::world::messages::fact::Fact;
 use crate::world::messages::reported::{Instance, VisibleChanges};
 use crate::world::purpose::Purpose;
@@ -331,11 +331,11 @@ impl World {
     fn add_ingress_controllers(&mut self) {
         for pod in self.store.pods().ids() {
             let object = self.store.pods().now(pod);
-            let (app, name) = (object.app, self.store.pods().name(pod));
-            if let (Some(node), true) =
-                (object.node, self.spec.apps[app].router.is_some() && object.phase == Phase::Running)
+            if let Some(node) = object.node
+                && self.spec.apps[object.app].router.is_some()
+                && object.phase == Phase::Running
             {
-                self.add_ingress_controller(pod, node, name, app);
+                self.add_ingress_controller(pod, node);
             }
         }
     }
@@ -400,8 +400,7 @@ impl World {
 }
 
 /// Whether a notification between components can be dropped at simulation start: the initial state includes it.
-fn is_redundant_startup_notice(notice: &crate::world::messages::effects::Notice) -> bool {
-    use crate::world::messages::effects::Notice;
+fn is_redundant_startup_notice(notice: &Notice) -> bool {
     matches!(
         notice,
         Notice::Rules(..)

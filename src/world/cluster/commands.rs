@@ -131,10 +131,8 @@ impl World {
             }
             Command::RemoveMember(master) => {
                 self.api.retire_managed_replica(master, &mut ctx!(self));
-                self.submit_etcd_member_change(
-                    MemberChange::Remove(master),
-                    EtcdMemberChangeRequester::Operator(reply_to),
-                );
+                let requester = EtcdMemberChangeRequester::Operator(reply_to);
+                self.submit_etcd_member_change(MemberChange::Remove(master), requester);
                 return InProgress;
             }
             Command::MoveLeader { from, to } => self.etcd.move_leader(from, to, &mut ctx!(self)),
@@ -231,8 +229,7 @@ impl World {
         let version = self.static_pods.starts(replica, process, self.cloud.instances()[node].version);
         match process {
             ControlPlaneProcess::Etcd => {
-                let version = self.etcd_version(version);
-                self.etcd.start(replica, version, &mut ctx!(self));
+                self.etcd.start(replica, self.spec.control_plane.etcd_of(version), &mut ctx!(self))
             }
             ControlPlaneProcess::ApiServer => self.api.start(replica, node, version, &mut ctx!(self)),
             ControlPlaneProcess::ControllerManager => {

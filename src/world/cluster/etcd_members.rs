@@ -66,13 +66,13 @@ impl World {
         self.etcd_member_changes.waiting.push((request, requester));
         if let Err(refusal) = self.etcd.reconfigure(change, request, &mut ctx!(self)) {
             // kubeadm treats "member already exists" as success.
-            let there = refusal == MemberRefusal::Exists && self.etcd.standing(change.member()).is_some();
+            let is_already_member = refusal == MemberRefusal::Exists && self.etcd.standing(change.member()).is_some();
             let error = match refusal {
                 MemberRefusal::NoLeader => ApiError::Unavailable,
                 MemberRefusal::NotFound => ApiError::NotFound,
                 _ => ApiError::Members,
             };
-            self.on_etcd_member_change_result(request, if there { Ok(()) } else { Err(error) });
+            self.on_etcd_member_change_result(request, if is_already_member { Ok(()) } else { Err(error) });
         }
     }
 

@@ -55,11 +55,9 @@ impl World {
             Disturbance::MendPaths(master) => self.etcd.mend_paths(master, &mut ctx!(self)),
             Disturbance::CorruptMember { master, corrupt: true } => self.etcd.corrupt(master),
             Disturbance::CorruptMember { master, corrupt: false } => self.etcd.mend_data(master, &mut ctx!(self)),
-            Disturbance::LoseEtcd => self.destroy_etcd_data(),
+            Disturbance::LoseEtcd => self.etcd.lose(&mut ctx!(self)),
             // The etcd restore fails harmlessly if there is no snapshot, so its result is ignored.
-            Disturbance::RestoreEtcd => {
-                let _ = self.start_etcd_restore(None);
-            }
+            Disturbance::RestoreEtcd => _ = self.start_etcd_restore(None),
             Disturbance::RestartKubelet(node) => self.kubelets.restart(node, &mut ctx!(self)),
             Disturbance::FailKubelet(node) => self.set_kubelet_failed(node, true),
             Disturbance::MendKubelet(node) => self.set_kubelet_failed(node, false),
@@ -153,20 +151,14 @@ impl World {
     }
 
     fn set_api_partition(&mut self, from_etcd: bool, is_partitioned: bool) {
-        match from_etcd {
-            true => {
-                self.net.etcd_cut = is_partitioned;
-                for master in self.control_plane.ids() {
-                    self.notify_etcd_health(master);
-                }
-                if !is_partitioned {
-                    self.api.etcd_reached(&mut ctx!(self));
-                }
-            }
-            false => {
-                self.net.api_cut = is_partitioned;
-                self.api.path_changed(&mut ctx!(self));
-            }
+        if !from_etcd {
+            self.net.api_cut = is_partitioned;
+            return self.api.path_changed(&mut ctx!(self));
+        }
+        self.net.etcd_cut = is_partitioned;
+        self.control_plane.ids().for_each(|master| self.notify_etcd_health(master));
+        if !is_partitioned {
+            self.api.etcd_reached(&mut ctx!(self));
         }
     }
 }

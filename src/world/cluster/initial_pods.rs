@@ -160,12 +160,8 @@ impl World {
 
     fn create_initial_pod(&mut self, app: AppId, ordinal_or_node: Option<u32>) -> PodId {
         let set = self.store.deployments().now(app).sets[0];
-        self.apply_initial_write(
-            ordinal_or_node.map_or(Change::CreatePod { set }, |ordinal_or_node| Change::CreatePodAt {
-                set,
-                index: ordinal_or_node,
-            }),
-        );
+        let change = ordinal_or_node.map_or(Change::CreatePod { set }, |index| Change::CreatePodAt { set, index });
+        self.apply_initial_write(change);
         PodId::from_index(self.store.pods().len() - 1)
     }
 }

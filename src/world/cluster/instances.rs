@@ -1,10 +1,10 @@
 //! Applies instance lifecycle events (launch, boot, shutdown) to the components that run on the instance.
 
-use crate::base::Version;
 use crate::world::cluster::{World, ctx};
 use crate::world::components::cloud::CloudNotice;
 use crate::world::components::kubelet::KubeletFlaw;
 use crate::world::ids::{NodeId, PoolId, ZoneId};
+use crate::world::messages::command::NodeProcess;
 use crate::world::messages::disturbance::{ControlPlaneProcess, InstanceDefect, Signal};
 use crate::world::store::{Component, Revision};
 
@@ -78,11 +78,7 @@ impl World {
         }
         self.kubelets.machine_off(node, &mut ctx!(self));
         self.api.client_stops(self.kubelet_clients[node], &mut ctx!(self));
-        self.proxies.stops(node);
-        self.on_kube_proxy_idle(node);
-        if let Some(client) = self.proxies.client(node) {
-            self.api.client_stops(client, &mut ctx!(self));
-        }
+        self.stop_node_process(node, NodeProcess::Proxy);
     }
 
     fn launch_replacement(&mut self, node: NodeId, zone: ZoneId) {
@@ -123,10 +119,7 @@ impl World {
             let [etcd, server, manager, scheduler] =
                 ControlPlaneProcess::ALL.map(|process| self.static_pods.starts(master, process, version));
             match self.etcd.standing(master) {
-                Some(_) => {
-                    let etcd = self.etcd_version(etcd);
-                    self.etcd.start(master, etcd, &mut ctx!(self));
-                }
+                Some(_) => self.etcd.start(master, self.spec.control_plane.etcd_of(etcd), &mut ctx!(self)),
                 None => self.control_plane_joins.begins(master, version, &mut ctx!(self)),
             }
             self.api.register(master);
@@ -151,10 +144,5 @@ impl World {
             self.api.client_starts(client, version, &mut ctx!(self));
             self.proxies.starts(node, version, &mut ctx!(self));
         }
-    }
-
-    /// The etcd version installed on a control-plane node of this Kubernetes version.
-    pub(super) fn etcd_version(&self, version: Version) -> Version {
-        self.spec.control_plane.etcd_of(version)
     }
 }

@@ -52,10 +52,6 @@ impl World {
         Ok(())
     }
 
-    pub(super) fn destroy_etcd_data(&mut self) {
-        self.etcd.lose(&mut ctx!(self));
-    }
-
     /// Starts restoring etcd from the latest snapshot. `reply_to` is notified when the restore completes.
     pub(super) fn start_etcd_restore(&mut self, reply_to: Option<ReplyTo>) -> ApiResult {
         if self.backups.newest.is_none() {

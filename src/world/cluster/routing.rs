@@ -1,6 +1,5 @@
 //! Applies routing updates from kube-proxy and ingress controllers, and starts and stops ingress controllers.
 
-use crate::base::Name;
 use crate::world::cluster::{World, ctx};
 use crate::world::components::api::Route;
 use crate::world::ids::{AppId, ClientId, NodeId, PodId};
@@ -51,25 +50,19 @@ impl World {
     /// Starts the ingress controller process in `pod`. Does nothing if the pod is not an ingress controller.
     pub(super) fn start_ingress_controller(&mut self, pod: PodId) {
         let object = self.store.pods().now(pod);
-        let (app, name, Some(node)) = (object.app, self.store.pods().name(pod), object.node) else { return };
-        if self.spec.apps[app].router.is_none() {
-            return;
-        }
+        let Some(node) = object.node.filter(|_| self.spec.apps[object.app].router.is_some()) else { return };
         let version = self.spec.control_plane.from;
-        let client = match self.ingress_controllers.client(pod) {
-            Some(client) => client,
-            None => self.add_ingress_controller(pod, node, name, app),
-        };
+        let client = self.ingress_controllers.client(pod).unwrap_or_else(|| self.add_ingress_controller(pod, node));
         // Reset the watch: a restarted ingress controller has no cached state and must list from scratch.
         self.watches.cursor_mut(client).revision = Revision(0);
         self.api.client_starts(client, version, &mut ctx!(self));
         self.ingress_controllers.starts(pod, &mut ctx!(self));
     }
 
-    pub(super) fn add_ingress_controller(&mut self, pod: PodId, node: NodeId, name: Name, app: AppId) -> ClientId {
-        let version = self.spec.control_plane.from;
-        let route = Route::Balanced;
-        let client = self.add_api_client(ClientKind::Router(pod, node), name.part(1), route, version);
+    pub(super) fn add_ingress_controller(&mut self, pod: PodId, node: NodeId) -> ClientId {
+        let (name, app, version) =
+            (self.store.pods().name(pod), self.store.pods().app(pod), self.spec.control_plane.from);
+        let client = self.add_api_client(ClientKind::Router(pod, node), name.part(1), Route::Balanced, version);
         self.ingress_controllers.add(pod, name, app, client);
         client
     }

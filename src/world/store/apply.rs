@@ -5,7 +5,7 @@ use super::objects::*;
 use super::{ModifiedObject, Revision, Store};
 use crate::base::vec_growth::push_growing_in_small_steps;
 use crate::base::{Span, Time, Version};
-use crate::world::ids::{AppId, NodeId, PodId, SetId, VolumeId};
+use crate::world::ids::{AppId, MasterId, NodeId, PodId, SetId, VolumeId};
 
 impl Store {
     /// Applies a committed write at `now`. A rejected write changes nothing, not even the revision.
@@ -110,12 +110,15 @@ impl Store {
         Ok(())
     }
 
+    #[inline(always)]
+    pub(super) fn existing_pod(&self, pod: PodId) -> Result<PodObject, ApiError> {
+        let object = self.pods.now(pod);
+        if object.gone { Err(ApiError::NotFound) } else { Ok(object) }
+    }
+
     /// Binds a pod to a node. Fails if the pod is already bound or is terminating.
     fn bind_pod(&mut self, pod: PodId, node: NodeId, now: Time) -> Result<(), ApiError> {
-        let object = self.pods.now(pod);
-        if object.gone {
-            return Err(ApiError::NotFound);
-        }
+        let object = self.existing_pod(pod)?;
         if object.node.is_some() || object.deleting.is_some() {
             return Err(ApiError::Conflict);
         }
@@ -130,9 +133,7 @@ impl Store {
     }
 
     fn set_pod_status(&mut self, pod: PodId, phase: Phase, ready: bool, now: Time) -> Result<(), ApiError> {
-        if self.pods.now(pod).gone {
-            return Err(ApiError::NotFound);
-        }
+        self.existing_pod(pod)?;
         self.update_pod(pod, |pod| {
             pod.phase = phase;
             if pod.ready != ready {
@@ -147,10 +148,7 @@ impl Store {
     /// (`kubectl delete --force`). A later request can only shorten the grace period. Source: apiserver
     /// `pkg/registry/rest/delete.go` BeforeDelete.
     pub(super) fn delete_pod(&mut self, pod: PodId, grace: Option<Span>, now: Time) -> Result<(), ApiError> {
-        let object = self.pods.now(pod);
-        if object.gone {
-            return Err(ApiError::NotFound);
-        }
+        let object = self.existing_pod(pod)?;
         let ended = matches!(object.phase, Phase::Succeeded | Phase::Failed);
         if object.node.is_none() || ended || grace.unwrap_or(object.grace).is_zero() {
             return self.remove_pod(pod);
@@ -165,10 +163,7 @@ impl Store {
     }
 
     fn remove_pod(&mut self, pod: PodId) -> Result<(), ApiError> {
-        let object = self.pods.now(pod);
-        if object.gone {
-            return Err(ApiError::NotFound);
-        }
+        let object = self.existing_pod(pod)?;
         let (app, node) = (object.app, object.node);
         if let Ok(at) = self.pods_by_app[app].binary_search(&pod) {
             self.pods_by_app[app].remove(at);
@@ -201,7 +196,7 @@ impl Store {
         Ok(())
     }
 
-    fn create_replica_set(&mut self, app: crate::world::ids::AppId, template: u32) -> Result<(), ApiError> {
+    fn create_replica_set(&mut self, app: AppId, template: u32) -> Result<(), ApiError> {
         let exists =
             self.deployments.now(app).sets.iter().any(|set| self.workload_revisions.now(*set).template == template);
         if exists {
@@ -220,11 +215,7 @@ impl Store {
         Ok(())
     }
 
-    fn apply_progressive_delivery(
-        &mut self,
-        app: crate::world::ids::AppId,
-        delivery: DeliveryChange,
-    ) -> Result<(), ApiError> {
+    fn apply_progressive_delivery(&mut self, app: AppId, delivery: DeliveryChange) -> Result<(), ApiError> {
         let at = self.revision;
         match delivery {
             DeliveryChange::Create { template } => {
@@ -262,7 +253,7 @@ impl Store {
     fn set_lease_holder(
         &mut self,
         component: Component,
-        holder: Option<(crate::world::ids::MasterId, u32)>,
+        holder: Option<(MasterId, u32)>,
         expected_revision: Revision,
     ) -> Result<(), ApiError> {
         if self.lease_revisions[component as usize] != expected_revision {

@@ -44,10 +44,7 @@ impl PdbBypassRules {
 
 impl Store {
     pub(super) fn evict(&mut self, pod: PodId, grace: Option<Span>, now: Time) -> Result<(), ApiError> {
-        let object = self.pods.now(pod);
-        if object.gone {
-            return Err(ApiError::NotFound);
-        }
+        let object = self.existing_pod(pod)?;
         if !self.pdb_bypass_rules.bypasses_pdbs(&object) {
             self.check_operator_pdb(pod)?;
         }
@@ -58,7 +55,7 @@ impl Store {
         let [budget] = budgets[..] else { return Err(ApiError::SeveralBudgets) };
         let status = self.pdbs.now(budget);
         if !object.ready && self.pdb_bypass_rules.unready_pods_bypass {
-            let free = match self.pdb_settings[budget].unhealthy_eviction_policy {
+            let free = match self.unhealthy_eviction_policies[budget] {
                 UnhealthyEviction::AlwaysAllow if self.pdb_bypass_rules.honors_unhealthy_policy => true,
                 UnhealthyEviction::AlwaysAllow | UnhealthyEviction::IfHealthyBudget => {
                     status.desired > 0 && status.healthy >= status.desired

@@ -26,7 +26,7 @@ use std::sync::Arc;
 use crate::base::{CopyOnWrite, Id, IdVec, Name};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, BudgetId, NodeId, PodId, PoolId, SetId, VolumeId, ZoneId};
-use crate::world::spec::{ClusterLayout, NodeLocation, Spec};
+use crate::world::spec::{ClusterLayout, NodeLocation, Spec, UnhealthyEviction};
 use log::ChangeLog;
 
 // The names of earlier releases.
@@ -62,11 +62,6 @@ struct WorkloadInfo {
     pods_created: u32,
 }
 
-#[derive(Clone, Copy, Debug)]
-struct PdbSettings {
-    unhealthy_eviction_policy: crate::world::spec::UnhealthyEviction,
-}
-
 /// All API objects of the simulated cluster.
 #[derive(Clone, Debug)]
 pub struct Store {
@@ -93,7 +88,7 @@ pub struct Store {
     pods_by_app: IdVec<AppId, Vec<PodId>>,
     pods_by_node: IdVec<NodeId, Vec<PodId>>,
     workload_infos: IdVec<AppId, WorkloadInfo>,
-    pdb_settings: IdVec<BudgetId, PdbSettings>,
+    unhealthy_eviction_policies: IdVec<BudgetId, UnhealthyEviction>,
     /// Eviction rules of the API server version that handles the current request.
     pdb_bypass_rules: evict::PdbBypassRules,
     /// Node labels and taints, scheduling constraints and quotas.
@@ -132,7 +127,7 @@ impl Store {
             pods_by_app: IdVec::new(),
             pods_by_node: IdVec::new(),
             workload_infos: IdVec::new(),
-            pdb_settings: IdVec::new(),
+            unhealthy_eviction_policies: IdVec::new(),
             pdb_bypass_rules: evict::PdbBypassRules::for_version(&Behaviour::of(spec.control_plane.from)),
         };
         let mut budgets_of: IdVec<AppId, Vec<BudgetId>> = spec.apps.ids().map(|_| Vec::new()).collect();
@@ -157,7 +152,7 @@ impl Store {
         }
         for budget in &spec.budgets {
             store.pdbs.create(PdbObject::default(), Revision(1));
-            store.pdb_settings.push(PdbSettings { unhealthy_eviction_policy: budget.unhealthy });
+            store.unhealthy_eviction_policies.push(budget.unhealthy);
         }
         store
     }
@@ -199,10 +194,8 @@ impl Store {
     /// The newest ReplicaSet of a workload that its Deployment does not own, such as a canary.
     pub fn set_beside(&self, app: AppId) -> Option<SetId> {
         let own = &self.deployments.now(app).sets;
-        self.workload_revisions
-            .ids()
-            .rev()
-            .find(|set| self.workload_revisions.now(*set).app == app && !own.contains(set))
+        let sets = &self.workload_revisions;
+        sets.ids().rev().find(|set| sets.now(*set).app == app && !own.contains(set))
     }
     /// A leader-election lease and the revision that last changed its holder.
     pub fn lease(&self, component: Component) -> (LeaseObject, Revision) {

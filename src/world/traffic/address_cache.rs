@@ -103,10 +103,9 @@ impl AddressCaches {
             }
             cache
         });
-        cache
-            .connected_by_pod
-            .iter_mut()
-            .for_each(|(pod, is_connected)| *is_connected = target.is_connected(*pod, *is_connected));
+        for (pod, is_connected) in &mut cache.connected_by_pod {
+            *is_connected = target.is_connected(*pod, *is_connected);
+        }
         cache.schedule_lookup_if_needed(spec, target);
         if cache.next_lookup_at.is_some_and(|due| due <= ctx.now) {
             cache.look_up_in_dns(spec, target);
@@ -162,11 +161,8 @@ impl CachedAddresses {
         }
         let mut picks = ConnectOutcomes::default();
         for (pod, _) in self.connected_by_pod.iter().filter(is_used) {
-            picks.add_outcome_for_pod(
-                ConnectionPath { via: Some(target.node), pod: *pod },
-                1.0 / count as f64,
-                target.backends,
-            );
+            let path = ConnectionPath { via: Some(target.node), pod: *pod };
+            picks.add_outcome_for_pod(path, 1.0 / count as f64, target.backends);
         }
         picks
     }

@@ -78,20 +78,18 @@ impl ClientGroup {
         backends: &Backends,
         ctx: &Ctx<'_>,
     ) -> bool {
-        let place = match ctx.spec.groups[self.id].place {
+        let affects_clients = match ctx.spec.groups[self.id].place {
             ClientPlacement::Outside => true,
             ClientPlacement::Pool(pool) => backends.is_in_pool(node, pool),
-            ClientPlacement::App(_) => false,
+            ClientPlacement::App(app) => {
+                hosted_workloads.contains(app) && self.clients.iter().any(|client| client.location.node() == Some(node))
+            }
         };
-        let runs_there =
-            matches!(ctx.spec.groups[self.id].place, ClientPlacement::App(app) if hosted_workloads.contains(app));
-        place
+        let is_called =
+            |pod: &PodId| self.sends_requests_to(backends.workload_of(*pod)) && self.is_affected_by_pod(*pod);
+        affects_clients
             || self.proxy_tier.is_some()
             || self.mode == RequestMode::Streams
-            || runs_there && self.clients.iter().any(|client| client.location.node() == Some(node))
-            || hosted_workloads.contains(self.app)
-                && pods
-                    .iter()
-                    .any(|pod| self.sends_requests_to(backends.workload_of(*pod)) && self.is_affected_by_pod(*pod))
+            || hosted_workloads.contains(self.app) && pods.iter().any(is_called)
     }
 }

@@ -65,12 +65,8 @@ impl ArrivalProcess {
             }
             Arrivals::Constant => {
                 let scaled = u128::from(requests_sent) * 1_000_000_000 * 1_000_000 / u128::from(self.rate.micros());
-                Some(
-                    (self.rate_since
-                        + self.first_arrival_offset
-                        + Span::nanos(u64::try_from(scaled).unwrap_or(u64::MAX)))
-                    .max(now),
-                )
+                let since_first = Span::nanos(u64::try_from(scaled).unwrap_or(u64::MAX));
+                Some((self.rate_since + self.first_arrival_offset + since_first).max(now))
             }
         }
     }

@@ -1,12 +1,16 @@
 //! The traffic model's own copy of pod and node state. It changes only after all requests sent so far have been
 //! assigned an outcome.
 
+use std::collections::BTreeMap;
+
 use super::target_classes::BalancerTargets;
 use crate::base::vec_growth::push_growing_in_small_steps;
 use crate::base::{CopyOnWrite, Id, IdSet, IdVec, Name};
 use crate::world::ids::{AppId, NodeId, PodId, PoolId, SetId};
 use crate::world::messages::effects::Ctx;
+use crate::world::messages::fact::LossCause;
 use crate::world::spec::{ClientPlacement, TemplateDefects};
+use crate::world::tables::app_availability::ReplicaAvailability;
 use crate::world::tables::network::Host;
 use crate::world::tables::serving::Serving;
 
@@ -31,8 +35,7 @@ pub(super) struct Backends {
     /// Whether any ReplicaSet seen so far returns errors, or a replicated application may do so.
     pub(super) may_return_errors: bool,
     /// For each workload of a replicated application, which of its pods can currently serve requests.
-    pub(super) availability:
-        std::collections::BTreeMap<AppId, crate::world::tables::app_availability::ReplicaAvailability>,
+    pub(super) availability: BTreeMap<AppId, ReplicaAvailability>,
     /// Whether any ReplicaSet seen so far is slower than its workload's configured latency.
     pub(super) has_slow_replica_set: bool,
     /// Whether any pod has ever been warming up or on a CPU-starved node.
@@ -68,14 +71,8 @@ pub(super) enum ServingSpeed {
 
 impl PodProcess {
     fn not_started(set: SetId) -> PodProcess {
-        let pace_and_node = (ServingSpeed::Full as u32) << PACKED_NODE_ID_BIT_WIDTH | UNBOUND_NODE_ID;
-        PodProcess {
-            set,
-            speed_and_node: pace_and_node,
-            generation: 0,
-            serving: Serving::Silent,
-            stage: ProcessStage::None,
-        }
+        let speed_and_node = (ServingSpeed::Full as u32) << PACKED_NODE_ID_BIT_WIDTH | UNBOUND_NODE_ID;
+        PodProcess { set, speed_and_node, generation: 0, serving: Serving::Silent, stage: ProcessStage::None }
     }
     pub(super) fn node(self) -> Option<NodeId> {
         let node = self.speed_and_node & UNBOUND_NODE_ID;
@@ -169,6 +166,16 @@ pub(super) enum ConnectResponse {
     Accept,
     Refuse,
     DropPackets,
+}
+
+impl ConnectResponse {
+    pub(super) fn loss_cause(self) -> Option<LossCause> {
+        match self {
+            ConnectResponse::Accept => None,
+            ConnectResponse::Refuse => Some(LossCause::Refused),
+            ConnectResponse::DropPackets => Some(LossCause::BlackHole),
+        }
+    }
 }
 
 impl Backends {
@@ -283,20 +290,16 @@ impl Backends {
         self.connected_nodes.set_membership(node, host.powered && host.linked);
     }
     pub(super) fn powered_on_nodes(&self, pool: PoolId) -> impl Iterator<Item = NodeId> + '_ {
-        self.nodes_by_pool
-            .get(pool)
-            .into_iter()
-            .flat_map(IdSet::iter)
-            .filter(move |node| self.is_powered_in_pool(*node, pool))
+        let nodes = self.nodes_by_pool.get(pool).into_iter().flat_map(IdSet::iter);
+        nodes.filter(move |node| self.is_powered_in_pool(*node, pool))
     }
     pub(super) fn is_in_pool(&self, node: NodeId, pool: PoolId) -> bool {
         self.nodes[node].pool == Some(pool)
     }
     pub(super) fn is_powered_in_pool(&self, node: NodeId, pool: PoolId) -> bool {
-        let machine = &self.nodes[node];
-        machine.pool == Some(pool) && machine.host.powered
+        self.is_in_pool(node, pool) && self.nodes[node].host.powered
     }
-    fn is_node_reachable(&self, node: NodeId) -> bool {
+    pub(super) fn is_node_reachable(&self, node: NodeId) -> bool {
         self.connected_nodes.contains(node)
     }
     /// Returns how the pod responds to a connection from or through node `source_node` (`None`: directly from outside
@@ -321,9 +324,6 @@ impl Backends {
     #[inline]
     pub(super) fn is_name_unresolvable(&self, app: AppId) -> bool {
         self.dns_down || !self.stopped_dns.is_empty() && !self.stopped_dns.contains(&app)
-    }
-    pub(super) fn is_externally_reachable(&self, node: NodeId) -> bool {
-        self.is_node_reachable(node)
     }
     pub(super) fn is_announcing_shutdown(&self, pod: PodId) -> bool {
         self.pods[pod].stage == ProcessStage::Draining

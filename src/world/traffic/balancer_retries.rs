@@ -215,18 +215,9 @@ mod tests {
         assert_loss_chances(&[HEALTHY_TARGET, UNRESPONSIVE_TARGET, HEALTHY_TARGET], 3, 0, (0.0, 1.0 / 3.0));
         // One request in six tries both unresponsive targets first. It is lost, because the client can wait through
         // only one connect timeout.
-        assert_loss_chances(
-            &[HEALTHY_TARGET, UNRESPONSIVE_TARGET, HEALTHY_TARGET, UNRESPONSIVE_TARGET],
-            3,
-            1,
-            (0.0, 1.0 / 6.0),
-        );
-        assert_loss_chances(
-            &[HEALTHY_TARGET, UNRESPONSIVE_TARGET, HEALTHY_TARGET, UNRESPONSIVE_TARGET],
-            3,
-            2,
-            (0.0, 0.0),
-        );
+        let two_of_four_unresponsive = [HEALTHY_TARGET, UNRESPONSIVE_TARGET, HEALTHY_TARGET, UNRESPONSIVE_TARGET];
+        assert_loss_chances(&two_of_four_unresponsive, 3, 1, (0.0, 1.0 / 6.0));
+        assert_loss_chances(&two_of_four_unresponsive, 3, 2, (0.0, 0.0));
     }
 
     #[test]

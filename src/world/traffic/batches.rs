@@ -4,10 +4,12 @@ use std::sync::Arc;
 
 use super::request_shares::TrafficSplit;
 use super::target_classes::ForwardingClassSnapshot;
+use super::time_at_risk::LossRisk;
 use crate::base::Time;
+use crate::engine::Draw;
 
 /// A batch of requests whose send times are spread between `from` and `to`.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(super) struct RequestBatch {
     pub(super) from: Time,
     pub(super) to: Time,
@@ -33,4 +35,23 @@ pub(super) struct InFlightRequestBatch {
     pub(super) client_count: usize,
     /// The fraction of the interval's requests that has not been interrupted.
     pub(super) uninterrupted_fraction: f64,
+}
+
+/// Samples how many of `count` requests fail for each cause, as `(cause, count, expected count)`. If `all_fail`, the
+/// last cause takes all remaining requests, so that rounding cannot let one succeed.
+pub(super) fn sample_losses_by_cause(
+    probabilities: &[(LossRisk, f64)],
+    count: u64,
+    expected_count: f64,
+    all_fail: bool,
+    draw: &mut Draw,
+) -> Vec<(LossRisk, u64, f64)> {
+    let (mut left, mut probability_left) = (count, 1.0);
+    let losses = probabilities.iter().enumerate().map(|(index, &(cause, probability))| {
+        let takes_rest = all_fail && index + 1 == probabilities.len();
+        let lost = if takes_rest { left } else { draw.binomial(left, (probability / probability_left).min(1.0)) };
+        (left, probability_left) = (left - lost, probability_left - probability);
+        (cause, lost, expected_count * probability)
+    });
+    losses.collect()
 }

@@ -4,6 +4,7 @@
 //! number is Poisson-distributed for any service time distribution (M/G/infinity). With evenly spaced arrivals, it is a
 //! sum of independent Bernoulli trials, one per earlier request: is it still in service, and did this client send it?
 
+use super::numeric::bisect;
 use super::service_time::ServiceTime;
 use crate::base::{Rate, Span};
 use crate::world::spec::Arrivals;
@@ -74,8 +75,8 @@ impl BusyConnectionDistribution {
             BusyTailProbabilities::Table { tails, .. } => {
                 tails.get(open_connections as usize).copied().unwrap_or_default()
             }
-            BusyTailProbabilities::Normal { mean, std_dev: deviation } => {
-                normal_tail(open_connections as f64 - 0.5, *mean, *deviation)
+            BusyTailProbabilities::Normal { mean, std_dev } => {
+                normal_tail(open_connections as f64 - 0.5, *mean, *std_dev)
             }
         };
         if share < NEGLIGIBLE_PROBABILITY { 0.0 } else { share }
@@ -92,12 +93,12 @@ impl BusyConnectionDistribution {
                 let all = sums.last().copied().unwrap_or(1.0);
                 sums.get(connection_count as usize).copied().unwrap_or(all) / all
             }
-            BusyTailProbabilities::Normal { mean, std_dev: deviation } => {
+            BusyTailProbabilities::Normal { mean, std_dev } => {
                 let (top, connection_count) = (mean + 1.0, connection_count as f64);
-                let z = if *deviation > 0.0 { (connection_count - top) / deviation } else { 0.0 };
+                let z = if *std_dev > 0.0 { (connection_count - top) / std_dev } else { 0.0 };
                 let density = libm::exp(-z * z / 2.0) / libm::sqrt(std::f64::consts::TAU);
-                let short = (connection_count - top) * (1.0 - normal_tail(connection_count, top, *deviation))
-                    + deviation * density;
+                let short =
+                    (connection_count - top) * (1.0 - normal_tail(connection_count, top, *std_dev)) + std_dev * density;
                 ((connection_count - short) / top).clamp(0.0, 1.0)
             }
         }
@@ -105,12 +106,7 @@ impl BusyConnectionDistribution {
     /// Samples the steady-state connection pool size, which is the peak number of busy connections within the idle
     /// timeout. `uniform` is a uniform sample in [0, 1).
     pub(super) fn sample_pool_size(&self, uniform: f64) -> u64 {
-        let (mut low, mut high) = (1, self.upper_bound());
-        while low < high {
-            let middle = low + (high - low) / 2;
-            if self.peak_busy_connections_cdf(middle) >= uniform { high = middle } else { low = middle + 1 }
-        }
-        low
+        bisect(1, self.upper_bound(), |count| self.peak_busy_connections_cdf(count) < uniform)
     }
     /// Returns the probability that at most `connection_count` connections were busy at once within the idle timeout.
     pub(super) fn peak_busy_connections_cdf(&self, connection_count: u64) -> f64 {
@@ -123,7 +119,7 @@ impl BusyConnectionDistribution {
     fn upper_bound(&self) -> u64 {
         match &self.tail_probabilities {
             BusyTailProbabilities::Table { tails, .. } => tails.len().max(1) as u64,
-            BusyTailProbabilities::Normal { mean, std_dev: deviation } => (mean + 8.0 * deviation) as u64 + 2,
+            BusyTailProbabilities::Normal { mean, std_dev } => (mean + 8.0 * std_dev) as u64 + 2,
         }
     }
 }
@@ -192,11 +188,11 @@ fn tail_probabilities_from_pmf(masses: &[f64]) -> BusyTailProbabilities {
     BusyTailProbabilities::Table { tails, prefix_sums: sums }
 }
 
-fn normal_tail(x: f64, mean: f64, deviation: f64) -> f64 {
-    if deviation <= 0.0 {
+fn normal_tail(x: f64, mean: f64, std_dev: f64) -> f64 {
+    if std_dev <= 0.0 {
         return f64::from(u8::from(mean > x));
     }
-    0.5 * libm::erfc((x - mean) / (deviation * std::f64::consts::SQRT_2))
+    0.5 * libm::erfc((x - mean) / (std_dev * std::f64::consts::SQRT_2))
 }
 
 #[cfg(test)]
@@ -217,47 +213,28 @@ mod tests {
     #[test]
     fn evenly_spaced_requests_that_slightly_overlap_alternate_on_two_connections() {
         let busy = busy_distribution(Arrivals::Constant, 200, 1, Dist::Fixed(Span::millis(5)));
-        assert_eq!(
-            (busy.new_connection_fraction(0), busy.new_connection_fraction(1), busy.new_connection_fraction(2)),
-            (1.0, 1.0, 0.0)
-        );
-        assert_eq!(
-            (busy.request_share_of_recent_connections(1), busy.request_share_of_recent_connections(2)),
-            (0.5, 1.0)
-        );
+        assert_eq!([0, 1, 2].map(|open| busy.new_connection_fraction(open)), [1.0, 1.0, 0.0]);
+        assert_eq!([1, 2].map(|count| busy.request_share_of_recent_connections(count)), [0.5, 1.0]);
         assert_eq!(busy.sample_pool_size(0.999), 2);
     }
 
     #[test]
     fn evenly_spaced_requests_that_never_overlap_use_one_connection() {
         let busy = busy_distribution(Arrivals::Constant, 190, 1, Dist::Fixed(Span::millis(5)));
-        assert_eq!(
-            (
-                busy.new_connection_fraction(1),
-                busy.request_share_of_recent_connections(1),
-                busy.sample_pool_size(0.999)
-            ),
-            (0.0, 1.0, 1)
-        );
+        assert_eq!((busy.new_connection_fraction(1), busy.request_share_of_recent_connections(1)), (0.0, 1.0));
+        assert_eq!(busy.sample_pool_size(0.999), 1);
     }
 
     #[test]
     fn poisson_arrivals_give_poisson_busy_counts_and_ordered_connection_loads() {
-        let law = busy_distribution(
-            Arrivals::Poisson,
-            1_000,
-            1,
-            Dist::Exponential { base: Span::ZERO, mean: Span::micros(900) },
-        );
+        let service_time = Dist::Exponential { base: Span::ZERO, mean: Span::micros(900) };
+        let law = busy_distribution(Arrivals::Poisson, 1_000, 1, service_time);
         assert!((law.new_connection_fraction(1) - (1.0 - libm::exp(-1.0))).abs() < 1e-9);
         // By Erlang's loss formula at a load of 1 erlang, 1/2, 1/5 and 1/16 of requests overflow 1, 2 and 3
         // connections.
-        for (first, overflow) in [(1, 0.5), (2, 0.2), (3, 0.0625)] {
-            assert!(
-                (1.0 - law.request_share_of_recent_connections(first) - overflow).abs() < 0.025,
-                "{first}: {}",
-                law.request_share_of_recent_connections(first)
-            );
+        for (connections, overflow) in [(1, 0.5), (2, 0.2), (3, 0.0625)] {
+            let carried = law.request_share_of_recent_connections(connections);
+            assert!((1.0 - carried - overflow).abs() < 0.025, "{connections}: {carried}");
         }
         assert!((5..=10).contains(&law.sample_pool_size(0.5)));
     }
@@ -265,45 +242,26 @@ mod tests {
     #[test]
     fn evenly_spaced_requests_split_over_many_clients_look_like_poisson_arrivals() {
         let dist = Dist::Uniform { low: Span::millis(10), high: Span::millis(30) };
-        let (steady, poisson) = (
-            busy_distribution(Arrivals::Constant, 10_000, 100, dist),
-            busy_distribution(Arrivals::Poisson, 100, 1, dist),
-        );
+        let steady = busy_distribution(Arrivals::Constant, 10_000, 100, dist);
+        let poisson = busy_distribution(Arrivals::Poisson, 100, 1, dist);
         for open in 0..8 {
-            assert!(
-                (steady.new_connection_fraction(open) - poisson.new_connection_fraction(open)).abs() < 0.01,
-                "{open}"
-            );
+            let difference = steady.new_connection_fraction(open) - poisson.new_connection_fraction(open);
+            assert!(difference.abs() < 0.01, "{open}");
         }
     }
 
     #[test]
     fn the_exact_busy_distribution_matches_the_normal_approximation_at_the_switch_point() {
-        let at = |mean: f64| {
-            let table = BusyConnectionDistribution {
-                tail_probabilities: tail_probabilities_from_pmf(&poisson_pmf(mean)),
-                requests_per_idle_timeout: 1e4,
-            };
-            (
-                table,
-                BusyConnectionDistribution {
-                    tail_probabilities: BusyTailProbabilities::Normal { mean, std_dev: libm::sqrt(mean) },
-                    requests_per_idle_timeout: 1e4,
-                },
-            )
-        };
-        let (table, normal) = at(60.0);
+        let (mean, requests_per_idle_timeout) = (60.0, 1e4);
+        let with_tails =
+            |tail_probabilities| BusyConnectionDistribution { tail_probabilities, requests_per_idle_timeout };
+        let table = with_tails(tail_probabilities_from_pmf(&poisson_pmf(mean)));
+        let normal = with_tails(BusyTailProbabilities::Normal { mean, std_dev: libm::sqrt(mean) });
         for open in (40..90).step_by(5) {
-            assert!(
-                (table.new_connection_fraction(open) - normal.new_connection_fraction(open)).abs() < 0.02,
-                "{open}"
-            );
-            assert!(
-                (table.request_share_of_recent_connections(open) - normal.request_share_of_recent_connections(open))
-                    .abs()
-                    < 0.01,
-                "{open}"
-            );
+            let [exact, approximate] = [&table, &normal].map(|busy| busy.new_connection_fraction(open));
+            assert!((exact - approximate).abs() < 0.02, "{open}");
+            let [exact, approximate] = [&table, &normal].map(|busy| busy.request_share_of_recent_connections(open));
+            assert!((exact - approximate).abs() < 0.01, "{open}");
         }
         assert!(table.sample_pool_size(0.5).abs_diff(normal.sample_pool_size(0.5)) <= 6);
     }

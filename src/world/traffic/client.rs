@@ -3,10 +3,10 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use super::backends::{Backends, ConnectResponse};
+use super::backends::Backends;
 use super::batches::RequestBatch;
 use super::connect_outcomes::ConnectOutcomes;
-use super::connections::{ConnectionHealth, ConnectionPool};
+use super::connections::ConnectionPool;
 use super::conntrack::StaleConntrack;
 use super::mode::RequestMode;
 use super::request_shares::PackedRequestShare;
@@ -81,7 +81,8 @@ impl Client {
             false => Cow::Owned(self.connect_outcomes.with_stale_conntrack(&met, node, backends)),
         }
     }
-    pub(super) fn record_stale_conntrack(&mut self, batch: &RequestBatch, attempts: f64, seconds: f64) {
+    pub(super) fn record_stale_conntrack(&mut self, batch: &RequestBatch, attempts: f64) {
+        let seconds = batch.to.since(batch.from).as_secs_f64();
         if self.location.node().is_none() || seconds <= 0.0 {
             return;
         }
@@ -151,10 +152,7 @@ fn request_shares_by_pod(client: &Client, backends: &Backends) -> Vec<PackedRequ
             flows.extend(paths.iter().map(|(path, part)| PackedRequestShare::new(via, path.pod, part * picked)));
         }
     }
-    let answered = client
-        .pool
-        .request_fractions()
-        .filter(|(open, _)| matches!(open.health(backends), ConnectionHealth::Live | ConnectionHealth::CloseAnnounced));
+    let answered = client.pool.request_fractions().filter(|(open, _)| open.health(backends).answers_next_request());
     answered.for_each(|(open, part)| flows.push(PackedRequestShare::new(target(open.path.via), open.path.pod, part)));
     flows.sort_unstable();
     flows
@@ -174,22 +172,14 @@ fn client_loss_risks(
         risks.extend(client.connect_outcomes.failures.iter().map(|(risk, _)| *risk));
     }
     for open in &client.pool.open {
-        match open.health(backends) {
-            ConnectionHealth::Live | ConnectionHealth::CloseAnnounced => {}
-            ConnectionHealth::Unresponsive => risks.push((Some(open.path.pod), LossCause::BlackHole)),
-            ConnectionHealth::Reset if idempotent => {}
-            ConnectionHealth::Reset => risks.push((Some(open.path.pod), LossCause::Reset)),
-        }
+        risks.extend(open.health(backends).loss_cause(idempotent).map(|loss| (Some(open.path.pod), loss)));
     }
     if streams || risks.is_empty() && client.stale_conntrack.is_empty() {
         return risks;
     }
     for pod in client.stale_conntrack.misroute_targets(now) {
-        match backends.connect_response(client.location.node(), pod) {
-            ConnectResponse::Accept => {}
-            ConnectResponse::Refuse => risks.push((Some(pod), LossCause::Refused)),
-            ConnectResponse::DropPackets => risks.push((Some(pod), LossCause::BlackHole)),
-        }
+        let loss = backends.connect_response(client.location.node(), pod).loss_cause();
+        risks.extend(loss.map(|loss| (Some(pod), loss)));
     }
     // Use the stable sort: it is fast here, because `risks` is a concatenation of already sorted lists.
     risks.sort_by_key(loss_risk_sort_key);

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use super::backends::{Backends, ConnectResponse};
+use super::numeric::sum_adjacent_duplicates;
 use super::routing_tables::RoutingTables;
 use super::target_classes::{ForwardingClassSnapshot, LbEntryTarget, LbNodeForwarding};
 use super::time_at_risk::{LossRisk, loss_risk_sort_key};
@@ -124,11 +125,8 @@ impl ConnectOutcomes {
                 ConnectFailureOdds::from_losses(&picks.failures[before..], share)
                     .add_to_target_counts(&mut fails, class.node_count as usize);
             }
-            classes.push(ForwardingClassSnapshot {
-                id,
-                node_count: class.node_count,
-                paths: first_path..picks.successes.len(),
-            });
+            let paths = first_path..picks.successes.len();
+            classes.push(ForwardingClassSnapshot { id, node_count: class.node_count, paths });
         }
         picks.target_classes = (!classes.is_empty()).then(|| (app, classes.into()));
         if let Some(spec) = retries {
@@ -193,13 +191,7 @@ impl ConnectOutcomes {
     }
     fn merge_duplicate_failures(&mut self) {
         self.failures.sort_by_key(|(risk, _)| loss_risk_sort_key(risk));
-        self.failures.dedup_by(|later, first| {
-            let same = later.0 == first.0;
-            if same {
-                first.1 += later.1;
-            }
-            same
-        });
+        sum_adjacent_duplicates(&mut self.failures);
     }
     /// Returns a copy adjusted for stale conntrack entries. `stale` gives the fraction of attempts misrouted to each
     /// pod.
@@ -209,11 +201,8 @@ impl ConnectOutcomes {
         via: NodeId,
         backends: &Backends,
     ) -> ConnectOutcomes {
-        let misrouted = stale.iter().filter_map(|&(pod, share)| match backends.connect_response(Some(via), pod) {
-            ConnectResponse::Accept => None,
-            ConnectResponse::Refuse => Some(((Some(pod), LossCause::Refused), share)),
-            ConnectResponse::DropPackets => Some(((Some(pod), LossCause::BlackHole), share)),
-        });
+        let loss = |pod| backends.connect_response(Some(via), pod).loss_cause();
+        let misrouted = stale.iter().filter_map(|&(pod, share)| Some(((Some(pod), loss(pod)?), share)));
         let mut picks = self.clone();
         picks.inject_failures(misrouted);
         picks
@@ -230,15 +219,11 @@ impl ConnectOutcomes {
     }
     /// Returns the probability that a new connection succeeds and stays open, because its pod is not draining.
     pub(super) fn connection_stays_open_chance(&self, backends: &Backends) -> f64 {
-        if self.failures.is_empty() && self.successes.iter().all(|(path, _)| !backends.is_announcing_shutdown(path.pod))
-        {
+        let stays_open = |(path, _): &(ConnectionPath, f64)| !backends.is_announcing_shutdown(path.pod);
+        if self.failures.is_empty() && self.successes.iter().all(stays_open) {
             return if self.successes.is_empty() { 0.0 } else { 1.0 };
         }
-        self.successes
-            .iter()
-            .filter(|(path, _)| !backends.is_announcing_shutdown(path.pod))
-            .map(|(_, share)| share)
-            .sum()
+        self.successes.iter().filter(|success| stays_open(success)).map(|(_, share)| share).sum()
     }
     /// Returns the connection path or failure that `uniform`, a uniform sample in [0, 1), selects.
     pub(super) fn sample_outcome(&self, uniform: f64) -> Result<ConnectionPath, LossRisk> {
@@ -277,7 +262,7 @@ pub(super) fn node_forwarding(
     views: &RoutingTables,
     backends: &Backends,
 ) -> LbNodeForwarding {
-    if !backends.is_externally_reachable(node) {
+    if !backends.is_node_reachable(node) {
         return LbNodeForwarding::Fails(LossCause::BlackHole);
     }
     let mut pods = Vec::new();
@@ -315,11 +300,8 @@ fn for_each_forwarded_pod(
         }
         // With `externalTrafficPolicy: Local` and no local endpoint, kube-proxy drops the packet: `pkg/proxy/iptables`.
         ExternalPolicy::Local => {
-            view.for_each_endpoint_share(
-                |pod| backends.pods.get(pod).is_some_and(|process| process.node() == Some(node)),
-                set,
-                add,
-            );
+            let is_local = |pod| backends.pods.get(pod).is_some_and(|process| process.node() == Some(node));
+            view.for_each_endpoint_share(is_local, set, add);
             LossCause::BlackHole
         }
     };

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use super::backends::{Backends, ConnectResponse};
 use super::busy_connections::BusyConnectionDistribution;
 use super::connect_outcomes::{ConnectOutcomes, ConnectionPath};
+use super::numeric::failures_before_success;
 use super::time_at_risk::LossRisk;
 use crate::engine::Draw;
 use crate::world::ids::PodId;
@@ -76,6 +77,20 @@ pub(super) struct ConnectAttempts {
     pub(super) expected_total: f64,
 }
 
+impl ConnectionHealth {
+    pub(super) fn answers_next_request(self) -> bool {
+        matches!(self, ConnectionHealth::Live | ConnectionHealth::CloseAnnounced)
+    }
+    /// Why the connection's next request is lost, if it is. The client resends an idempotent request after a reset.
+    pub(super) fn loss_cause(self, idempotent: bool) -> Option<LossCause> {
+        match self {
+            ConnectionHealth::Live | ConnectionHealth::CloseAnnounced => None,
+            ConnectionHealth::Unresponsive => Some(LossCause::BlackHole),
+            ConnectionHealth::Reset => (!idempotent).then_some(LossCause::Reset),
+        }
+    }
+}
+
 impl OpenConnectionGroup {
     pub(super) fn health(&self, backends: &Backends) -> ConnectionHealth {
         match (backends.connect_response(self.path.via, self.path.pod), self.is_half_open) {
@@ -91,15 +106,15 @@ impl OpenConnectionGroup {
 }
 
 impl ConnectionPool {
-    pub(super) fn new(size: u64) -> ConnectionPool {
-        ConnectionPool { size, open: Vec::new(), busy_distribution: None }
+    pub(super) fn open_count(&self) -> u64 {
+        self.open.iter().map(|open| open.count).sum()
     }
     pub(super) fn empty_slots(&self) -> u64 {
-        self.size.saturating_sub(self.open.iter().map(|open| open.count).sum())
+        self.size.saturating_sub(self.open_count())
     }
     pub(super) fn new_connection_fraction(&self) -> f64 {
         match &self.busy_distribution {
-            Some(busy) => 1.0 - busy.request_share_of_recent_connections(self.open.iter().map(|open| open.count).sum()),
+            Some(busy) => 1.0 - busy.request_share_of_recent_connections(self.open_count()),
             None if self.size > 0 => self.empty_slots() as f64 / self.size as f64,
             None => 1.0,
         }
@@ -140,21 +155,17 @@ impl ConnectionPool {
     /// Whether every request finds a healthy connection that stays open, so that requests cannot change the pool.
     pub(super) fn is_full_and_healthy(&self, backends: &Backends) -> bool {
         let complete = match &self.busy_distribution {
-            Some(busy) => busy.new_connection_fraction(self.open.iter().map(|open| open.count).sum()) <= 0.0,
+            Some(busy) => busy.new_connection_fraction(self.open_count()) <= 0.0,
             None => self.empty_slots() == 0,
         };
         complete && self.open.iter().all(|open| open.health(backends) == ConnectionHealth::Live)
     }
     pub(super) fn has_broken_connection(&self, backends: &Backends) -> bool {
-        self.open
-            .iter()
-            .any(|open| matches!(open.health(backends), ConnectionHealth::Unresponsive | ConnectionHealth::Reset))
+        self.open.iter().any(|open| !open.health(backends).answers_next_request())
     }
     /// Whether any connection will still answer its next request.
     pub(super) fn has_live_connection(&self, backends: &Backends) -> bool {
-        self.open
-            .iter()
-            .any(|open| matches!(open.health(backends), ConnectionHealth::Live | ConnectionHealth::CloseAnnounced))
+        self.open.iter().any(|open| open.health(backends).answers_next_request())
     }
     /// Opens all of the pool's missing connections at once, to model connections that existed before the run.
     pub(super) fn open_initial_connections(
@@ -301,21 +312,12 @@ impl ConnectionPool {
         if requests == 0 {
             return 0;
         }
-        let slot = self.open[connection_index].health(backends);
-        let pod = Some(self.open[connection_index].path.pod);
-        self.open[connection_index].count -= 1;
-        match slot {
-            ConnectionHealth::Live | ConnectionHealth::CloseAnnounced => requests - 1,
-            ConnectionHealth::Unresponsive => {
-                outcome.lost.push(((pod, LossCause::BlackHole), 1, 0.0));
-                requests - 1
-            }
-            ConnectionHealth::Reset if idempotent => requests,
-            ConnectionHealth::Reset => {
-                outcome.lost.push(((pod, LossCause::Reset), 1, 0.0));
-                requests - 1
-            }
-        }
+        let open = &mut self.open[connection_index];
+        let health = open.health(backends);
+        open.count -= 1;
+        outcome.lost.extend(health.loss_cause(idempotent).map(|loss| ((Some(open.path.pod), loss), 1, 0.0)));
+        let is_resent = health == ConnectionHealth::Reset && idempotent;
+        if is_resent { requests } else { requests - 1 }
     }
 
     /// Opens `new_connections` new connections, distributed randomly over pods according to the probabilities in
@@ -356,13 +358,7 @@ impl ConnectAttempts {
         if requests == 0 {
             return;
         }
-        let before = if success_probability >= 1.0 {
-            0
-        } else if success_probability <= 0.0 {
-            requests
-        } else {
-            ((libm::log(1.0 - draw.unit()) / libm::log1p(-success_probability)) as u64).min(requests)
-        };
+        let before = failures_before_success(success_probability, requests, || 1.0 - draw.unit());
         self.not_added_to_pool += before;
         self.added_to_pool += u64::from(before < requests);
     }

@@ -8,6 +8,7 @@
 
 use std::sync::Arc;
 
+use super::numeric::sum_adjacent_duplicates;
 use crate::base::{Span, Time};
 use crate::world::ids::PodId;
 
@@ -89,16 +90,13 @@ impl StaleConntrack {
         };
         match self.batches.iter_mut().find(same) {
             Some(batch) => batch.attempts_per_sec += 1.0,
-            None => {
-                let (to, parts) = (at + Span::secs(1), Arc::new([(pod, 1.0)]));
-                self.push_batch(ConntrackEntryBatch {
-                    from: at,
-                    to,
-                    attempts_per_sec: 1.0,
-                    pod_fractions: parts,
-                    port_cycle_secs: source_port_cycle_secs(attempts_per_sec),
-                });
-            }
+            None => self.push_batch(ConntrackEntryBatch {
+                from: at,
+                to: at + Span::secs(1),
+                attempts_per_sec: 1.0,
+                pod_fractions: Arc::new([(pod, 1.0)]),
+                port_cycle_secs: source_port_cycle_secs(attempts_per_sec),
+            }),
         }
     }
     fn push_batch(&mut self, batch: ConntrackEntryBatch) {
@@ -171,11 +169,7 @@ impl StaleConntrack {
 /// Sorts `shares` by pod and sums the values of duplicate pods.
 fn sum_shares_by_pod(shares: &mut Vec<(PodId, f64)>) {
     shares.sort_by_key(|(pod, _)| *pod);
-    shares.dedup_by(|later, first| {
-        let same = later.0 == first.0;
-        first.1 += if same { later.1 } else { 0.0 };
-        same
-    });
+    sum_adjacent_duplicates(shares);
 }
 
 /// Returns the seconds needed to cycle through all source ports at `attempts_per_sec` attempts per second. If that
@@ -268,8 +262,9 @@ impl ConntrackEntryBatch {
 mod tests {
     use super::*;
 
-    fn shared_pod_fractions(shares: &[(PodId, f64)]) -> Arc<[(PodId, f64)]> {
-        shares.into()
+    /// Records `rate` connection attempts per second during `secs`, of which `fraction` go to one black-holed pod.
+    fn record(stale: &mut StaleConntrack, secs: std::ops::Range<u64>, rate: f64, fraction: f64) {
+        stale.record_attempts(at_secs(secs.start), at_secs(secs.end), rate, &[(PodId(3), fraction)].into());
     }
 
     fn at_secs(secs: u64) -> Time {
@@ -279,7 +274,7 @@ mod tests {
     #[test]
     fn conntrack_entries_live_two_minutes_after_the_attempt() {
         let mut stale = StaleConntrack::default();
-        stale.record_attempts(at_secs(0), at_secs(38), 10_000.0, &shared_pod_fractions(&[(PodId(3), 1.0 / 300.0)]));
+        record(&mut stale, 0..38, 10_000.0, 1.0 / 300.0);
         let share = |from, to| stale.hit_fractions(at_secs(from), at_secs(to)).first().map_or(0.0, |(_, share)| *share);
         // All 1267 conntrack entries remain until the first is two minutes old.
         assert!((share(40, 70) - 1_266.67 / 14_116.0).abs() < 1e-4, "{}", share(40, 70));
@@ -295,19 +290,17 @@ mod tests {
         let mut stale = StaleConntrack::default();
         // Cycling through all source ports takes 3137 connections, or 31.4 s at 100 per second. A third of them leave a
         // conntrack entry, on every 4.5th port.
-        stale.record_attempts(at_secs(0), at_secs(10), 100.0, &shared_pod_fractions(&[(PodId(3), 1.0 / 3.0)]));
+        record(&mut stale, 0..10, 100.0, 1.0 / 3.0);
         let share = |from, to| stale.hit_fractions(at_secs(from), at_secs(to)).first().map_or(0.0, |(_, share)| *share);
         assert_eq!((share(10, 31), share(42, 62)), (0.0, 0.0));
         assert!((share(32, 41) - 1.0 / 3.0 / 4.5).abs() < 1e-3 && (share(63, 72) - share(32, 41)).abs() < 1e-9);
         assert_eq!(stale.next_misrouting_change_at(at_secs(20)).map(|at| at.secs_f64().round()), Some(31.0));
         assert_eq!(stale.next_misrouting_change_at(at_secs(35)).map(|at| at.secs_f64().round()), Some(41.0));
         let mut seldom = StaleConntrack::default();
-        seldom.record_attempts(at_secs(0), at_secs(10), 20.0, &shared_pod_fractions(&[(PodId(3), 0.5)]));
+        record(&mut seldom, 0..10, 20.0, 0.5);
         // Cycling through all source ports takes 157 s, longer than a conntrack entry lives, so no entry is hit.
-        assert!(
-            seldom.hit_fractions(at_secs(10), at_secs(130)).is_empty()
-                && seldom.next_misrouting_change_at(at_secs(10)).is_none()
-        );
+        assert!(seldom.hit_fractions(at_secs(10), at_secs(130)).is_empty());
+        assert_eq!(seldom.next_misrouting_change_at(at_secs(10)), None);
     }
 
     #[test]
@@ -315,12 +308,7 @@ mod tests {
         let mut stale = StaleConntrack::default();
         for second in 0..1000 {
             let part = if second % 2 == 0 { 0.01 } else { 0.03 };
-            stale.record_attempts(
-                at_secs(second),
-                at_secs(second + 1),
-                100.0,
-                &shared_pod_fractions(&[(PodId(1), part)]),
-            );
+            record(&mut stale, second..second + 1, 100.0, part);
         }
         assert!(stale.batches.len() <= MAX_CONNTRACK_BATCHES);
         let into_holes = |batch: &ConntrackEntryBatch| {
@@ -334,7 +322,7 @@ mod tests {
     fn stale_entries_start_or_stop_misrouting_at_most_32_times_at_any_rate() {
         for all in [20.0, 50.0, 100.0, 400.0, 500.0, 3_000.0, 1e6] {
             let mut stale = StaleConntrack::default();
-            stale.record_attempts(at_secs(0), at_secs(1), all, &shared_pod_fractions(&[(PodId(3), 1.0 / 3.0)]));
+            record(&mut stale, 0..1, all, 1.0 / 3.0);
             let (mut now, mut turns) = (at_secs(0), 0);
             while let Some(next) = stale.next_misrouting_change_at(now) {
                 (now, turns) = (next, turns + 1);
@@ -349,7 +337,7 @@ mod tests {
         for millis in 0..1000 {
             let rate = 100.0 * (1.0 + 1e-15 * (millis % 7) as f64);
             let from = Time::ZERO + Span::millis(millis);
-            stale.record_attempts(from, from + Span::millis(1), rate, &shared_pod_fractions(&[(PodId(1), 1.0 / 3.0)]));
+            stale.record_attempts(from, from + Span::millis(1), rate, &[(PodId(1), 1.0 / 3.0)].into());
         }
         assert_eq!(stale.batches.len(), 1);
     }
@@ -357,12 +345,7 @@ mod tests {
     #[test]
     fn conntrack_hit_fractions_sum_to_at_most_one() {
         let mut stale = StaleConntrack::default();
-        stale.record_attempts(
-            at_secs(0),
-            at_secs(60),
-            5_000.0,
-            &shared_pod_fractions(&[(PodId(1), 0.2), (PodId(2), 0.2)]),
-        );
+        stale.record_attempts(at_secs(0), at_secs(60), 5_000.0, &[(PodId(1), 0.2), (PodId(2), 0.2)].into());
         let all: f64 = stale.hit_fractions(at_secs(60), at_secs(61)).iter().map(|(_, share)| share).sum();
         assert!((all - 1.0).abs() < 1e-12);
     }

@@ -59,10 +59,8 @@ impl DnsQueryState {
         backends: &Backends,
         ctx: &Ctx<'_>,
     ) {
-        let stale = client
-            .location
-            .node()
-            .map_or_else(Vec::new, |node| self.pods_with_stale_conntrack(node, rules, backends, ctx));
+        let node = client.location.node();
+        let stale = node.map_or_else(Vec::new, |node| self.pods_with_stale_conntrack(node, rules, backends, ctx));
         if self.spec.tolerates_stale_entries {
             match (self.delayed_clients.binary_search(&client.location), stale.is_empty()) {
                 (Err(place), false) => self.delayed_clients.insert(place, client.location),

@@ -5,8 +5,10 @@
 use std::sync::Arc;
 
 use super::backends::Backends;
+use super::batches::sample_losses_by_cause;
 use super::groups::ClientGroup;
 use super::mode::RequestMode;
+use super::numeric::sum_adjacent_duplicates;
 use super::request_shares::{RequestShare, TrafficSplit};
 use super::service_time::ServiceTimes;
 use super::time_at_risk::LossRisk;
@@ -29,13 +31,7 @@ fn add_server_errors(
     };
     loss_fractions.extend(shares.iter().filter_map(of));
     loss_fractions.sort_by_key(|(risk, _)| *risk);
-    loss_fractions.dedup_by(|later, first| {
-        let same = later.0 == first.0;
-        if same {
-            first.1 += later.1;
-        }
-        same
-    });
+    sum_adjacent_duplicates(&mut loss_fractions);
     loss_fractions.into()
 }
 
@@ -119,15 +115,8 @@ impl ClientGroup {
         if self.downstream_losses.is_empty() {
             return Vec::new();
         }
-        let (mut left, mut share) = (count, 1.0);
-        let last = if self.shares.per_pod_request_shares().is_empty() { self.downstream_losses.len() } else { 0 };
-        let split = self.downstream_losses.iter().enumerate().map(|(place, (risk, part))| {
-            let all = place + 1 == last;
-            let count = if all { left } else { draw.binomial(left, (part / share).min(1.0)) };
-            (left, share) = (left - count, share - part);
-            (*risk, count, mean * part)
-        });
-        split.collect()
+        let all_fail = self.shares.per_pod_request_shares().is_empty();
+        sample_losses_by_cause(&self.downstream_losses, count, mean, all_fail, draw)
     }
 
     /// Samples which pod answers a request sent to `connected_pod` (which may be a proxy), or why the request fails.
@@ -144,11 +133,7 @@ impl ClientGroup {
                 None => return Err((Some(connected_pod), LossCause::NoEndpoint)),
             },
         };
-        ClientGroup::sample_server_error(pod, backends, draw).map_or(Ok(pod), Err)
-    }
-
-    fn sample_server_error(pod: PodId, backends: &Backends, draw: &mut Draw) -> Option<LossRisk> {
         let errors = backends.error_response_fraction(pod);
-        (errors > 0.0 && draw.unit() < errors).then_some((Some(pod), LossCause::ServerError))
+        if errors > 0.0 && draw.unit() < errors { Err((Some(pod), LossCause::ServerError)) } else { Ok(pod) }
     }
 }

@@ -10,6 +10,7 @@ use super::client::{Client, ClientLocation};
 use super::endpoint_history::{EndpointPeriod, EndpointPeriods, EndpointSet};
 use super::groups::ClientGroup;
 use super::mode::RequestMode;
+use super::numeric::sum_adjacent_duplicates;
 use super::request_shares::{RequestShare, TrafficSplit};
 use super::routing_tables::{EndpointView, RoutingTables};
 use super::target_classes::LbEntryTarget;
@@ -60,11 +61,7 @@ fn expand_even_traffic_split(
         all.extend(endpoint_set.pods_where(&includes_period).map(|pod| (pod, *fraction)));
     }
     all.sort_by_key(|(pod, _)| *pod);
-    all.dedup_by(|later, first| {
-        let same = later.0 == first.0;
-        first.1 += if same { later.1 } else { 0.0 };
-        same
-    });
+    sum_adjacent_duplicates(&mut all);
     all.into_iter()
         .map(|(pod, part)| RequestShare { via: LbEntryTarget::Direct, proxy_pod: None, pod, fraction: part })
         .collect()
@@ -74,10 +71,8 @@ impl ClientGroup {
     /// Saves work by storing one request fraction per client instead of one per pod. Does so only if every client
     /// spreads its requests evenly over many healthy endpoints.
     pub(super) fn try_use_even_traffic_split(&mut self, views: &RoutingTables, backends: &Backends, ctx: &Ctx<'_>) {
-        let are_crowds =
-            |clients: &[Client]| clients.iter().all(|client| has_many_equal_weight_endpoints(client, self.app, views));
         let may = !self.clients.is_empty()
-            && are_crowds(&self.clients)
+            && self.clients.iter().all(|client| has_many_equal_weight_endpoints(client, self.app, views))
             && self.proxy_tier.is_none()
             && self.addressing.is_none()
             && self.mode == RequestMode::Aggregated
@@ -156,10 +151,9 @@ impl ClientGroup {
         let endpoint_sets = std::mem::take(&mut self.endpoint_sets);
         for past in &mut self.in_flight_intervals {
             if let TrafficSplit::Even(parts) = &past.shares {
-                let at = past.requests.from;
-                past.shares = TrafficSplit::PerPod(
-                    expand_even_traffic_split(parts, &endpoint_sets, |period| period.contains(at)).into(),
-                );
+                let shares =
+                    expand_even_traffic_split(parts, &endpoint_sets, |period| period.contains(past.requests.from));
+                past.shares = TrafficSplit::PerPod(shares.into());
             }
         }
         true

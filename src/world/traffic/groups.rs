@@ -26,7 +26,7 @@ use super::service_time::ServiceTimes;
 use super::target_classes::ForwardingClassSnapshot;
 use super::time_at_risk::{LossRisk, TimeAtRisk};
 use crate::base::{Name, Rate, Span, Time};
-use crate::engine::Timer;
+use crate::engine::{Generation, Timer};
 use crate::world::ids::{AppId, GroupId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
@@ -100,6 +100,7 @@ impl ClientGroup {
         let delay = ClientGroup::network_delay(ctx);
         let head = tier.as_ref().map_or(Span::ZERO, |tier| tier.added_latency(delay));
         let time = |warm| ServiceTimes::new(app, warm, spec.timeout).with_added_delay(head);
+        let addressing = ctx.store.layout().network.addressing.get(&id);
         let group = ClientGroup {
             id,
             name,
@@ -129,13 +130,7 @@ impl ClientGroup {
             time_at_risk: TimeAtRisk::default(),
             outage_start: None,
             single_requests: SingleRequests::default(),
-            addressing: ctx
-                .store
-                .layout()
-                .network
-                .addressing
-                .get(&id)
-                .map(|it| Box::new(ClientAddressingState::new(*it))),
+            addressing: addressing.map(|addressing| Box::new(ClientAddressingState::new(*addressing))),
             dns_or_conntrack_timer: Timer::default(),
         };
         if let Some(at) = spec.next_change(ctx.now) {
@@ -252,19 +247,17 @@ impl ClientGroup {
             let mut draw = ctx.draws.at(Purpose::Placement as u16, self.name.with(client.name), 0);
             client.pool.open_initial_connections(&client.connect_outcomes, backends, &mut draw);
         }
-        for place in 0..self.clients.len() {
-            self.update_client_request_outcomes(place, backends, ctx);
-        }
-        self.update_request_distribution(backends);
+        self.update_all_request_outcomes(backends, ctx);
     }
     /// Updates unbounded connection pools after the request rate or the service time has changed.
     pub(super) fn update_unbounded_connection_pools(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
         if self.initial_connections_opened && self.update_busy_connection_dist(backends, ctx) {
-            for place in 0..self.clients.len() {
-                self.update_client_request_outcomes(place, backends, ctx);
-            }
-            self.update_request_distribution(backends);
+            self.update_all_request_outcomes(backends, ctx);
         }
+    }
+    fn update_all_request_outcomes(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
+        (0..self.clients.len()).for_each(|index| self.update_client_request_outcomes(index, backends, ctx));
+        self.update_request_distribution(backends);
     }
     /// Returns the index range of the clients that a change on node `changed_node` (`None`: anywhere) may affect.
     fn affected_client_range(&self, changed_node: Option<NodeId>) -> Range<usize> {
@@ -283,13 +276,8 @@ impl ClientGroup {
     /// Recomputes what the client at index `client_index` contributes to the group's summed outcome probabilities.
     pub(super) fn update_client_request_outcomes(&mut self, client_index: usize, backends: &Backends, ctx: &Ctx<'_>) {
         let client = &mut self.clients[client_index];
-        let part = ClientRequestOutcomes::from_client(
-            client,
-            self.mode,
-            ctx.spec.groups[self.id].idempotent,
-            ctx.now,
-            backends,
-        );
+        let idempotent = ctx.spec.groups[self.id].idempotent;
+        let part = ClientRequestOutcomes::from_client(client, self.mode, idempotent, ctx.now, backends);
         self.outcome_totals.replace_client(client.location, &client.contribution, &part);
         if part.is_refilling_pool && !client.contribution.is_refilling_pool {
             client.sent_at_last_pool_update = self.keep_alive_sent;
@@ -342,16 +330,12 @@ impl ClientGroup {
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
-        match ctx.spec.groups[self.id].place {
-            ClientPlacement::Pool(pool) => {
-                if backends.is_powered_in_pool(node, pool) && self.track_and_check_rules(node, views, ctx) {
-                    self.add_client(ClientLocation::Node(node), backends, ctx);
-                } else {
-                    self.remove_client(ClientLocation::Node(node), backends, ledger, ctx);
-                }
-            }
-            // Clients in pods or outside the cluster are not added or removed when a node's kube-proxy rules change.
-            ClientPlacement::App(_) | ClientPlacement::Outside => {}
+        // Only clients that run directly on a node depend on its power and its kube-proxy rules to exist.
+        let ClientPlacement::Pool(pool) = ctx.spec.groups[self.id].place else { return };
+        if backends.is_powered_in_pool(node, pool) && self.track_and_check_rules(node, views, ctx) {
+            self.add_client(ClientLocation::Node(node), backends, ctx);
+        } else {
+            self.remove_client(ClientLocation::Node(node), backends, ledger, ctx);
         }
     }
     fn add_client(&mut self, location: ClientLocation, backends: &Backends, ctx: &Ctx<'_>) {
@@ -365,28 +349,19 @@ impl ClientGroup {
             Connections::KeptAlive { pool } => u64::from(pool.max(1)),
             Connections::New | Connections::LastUsed | Connections::Stream { .. } => 0,
         };
-        let (picks, mut pool, stale, part) = (
-            ConnectOutcomes::default(),
-            ConnectionPool::new(size),
-            StaleConntrack::default(),
-            ClientRequestOutcomes::default(),
-        );
-        let holes = Arc::new([]);
-        pool.busy_distribution = self.cached_busy_distribution.as_ref().map(|(_, busy)| busy.clone());
-        self.clients.insert(
-            place,
-            Client {
-                location,
-                name,
-                connect_outcomes: picks,
-                black_holed_pods: holes,
-                pool,
-                stale_conntrack: stale,
-                counted_conntrack_version: 0,
-                contribution: part,
-                sent_at_last_pool_update: self.keep_alive_sent,
-            },
-        );
+        let busy_distribution = self.cached_busy_distribution.as_ref().map(|(_, busy)| busy.clone());
+        let client = Client {
+            location,
+            name,
+            connect_outcomes: ConnectOutcomes::default(),
+            black_holed_pods: Arc::new([]),
+            pool: ConnectionPool { size, open: Vec::new(), busy_distribution },
+            stale_conntrack: StaleConntrack::default(),
+            counted_conntrack_version: 0,
+            contribution: ClientRequestOutcomes::default(),
+            sent_at_last_pool_update: self.keep_alive_sent,
+        };
+        self.clients.insert(place, client);
     }
     /// Whether kube-proxy has programmed the node. Also subscribes the client group to changes in those rules.
     fn track_and_check_rules(&self, node: NodeId, views: &mut RoutingTables, ctx: &Ctx<'_>) -> bool {
@@ -432,7 +407,7 @@ impl ClientGroup {
         let client = self.clients.remove(place);
         self.outcome_totals.remove_client(location, &client.contribution);
         if self.mode == RequestMode::Streams {
-            let streams: u64 = client.pool.open.iter().map(|open| open.count).sum();
+            let streams: u64 = client.pool.open_count();
             ledger.in_flight -= streams;
             if finishes { ledger.ok += streams } else { ledger.abandoned += streams }
         }
@@ -441,26 +416,22 @@ impl ClientGroup {
     /// Reopens missing streams from the clients that can reach a serving pod.
     fn reopen_streams(&mut self, backends: &Backends, ledger: &mut RequestTotals, ctx: &mut Ctx<'_>) {
         let Connections::Stream { count } = ctx.spec.groups[self.id].connections else { return };
-        let open = |client: &Client| client.pool.open.iter().map(|open| open.count).sum::<u64>();
-        let missing = u64::from(count).saturating_sub(self.clients.iter().map(open).sum());
-        let places: Vec<(usize, f64)> = self
-            .clients
-            .iter()
-            .enumerate()
-            .map(|(i, c)| (i, c.connect_outcomes.connection_stays_open_chance(backends)))
-            .collect();
-        let mut willing = places.iter().filter(|(_, keeps)| *keeps > 0.0).count() as u64;
+        let missing = u64::from(count).saturating_sub(self.clients.iter().map(|client| client.pool.open_count()).sum());
+        let can_keep_stream =
+            |index: &usize| self.clients[*index].connect_outcomes.connection_stays_open_chance(backends) > 0.0;
+        let places: Vec<usize> = (0..self.clients.len()).filter(can_keep_stream).collect();
+        let mut willing = places.len() as u64;
         if missing == 0 || willing == 0 {
             return;
         }
         let mut draw = ctx.draw(Purpose::Connections, self.name, self.interval_count);
         self.interval_count += 1;
         let mut left = missing;
-        for (place, _) in places.into_iter().filter(|(_, keeps)| *keeps > 0.0) {
+        for place in places {
             let part = draw.binomial(left, 1.0 / willing as f64);
             (left, willing) = (left - part, willing - 1);
             let client = &mut self.clients[place];
-            client.pool.size = open(client) + part;
+            client.pool.size = client.pool.open_count() + part;
             client.pool.open_initial_connections(&client.connect_outcomes, backends, &mut draw);
         }
         ledger.sent += missing;
@@ -500,7 +471,7 @@ impl ClientGroup {
             places.iter().filter_map(|place| self.clients[*place].stale_conntrack.next_misrouting_change_at(now)).min();
         next.or(last)
     }
-    pub(super) fn is_current_dns_or_conntrack_timer(&self, generation: crate::engine::Generation) -> bool {
+    pub(super) fn is_current_dns_or_conntrack_timer(&self, generation: Generation) -> bool {
         self.dns_or_conntrack_timer.is_current(generation)
     }
 

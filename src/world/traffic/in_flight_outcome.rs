@@ -47,43 +47,21 @@ pub(super) fn in_flight_outcome(
     connections: Connections,
     idempotent: bool,
 ) -> InFlightOutcome {
-    let kept = match connections {
-        Connections::New => false,
-        Connections::KeptAlive { .. } | Connections::LastUsed | Connections::Stream { .. } => true,
-    };
+    use InFlightOutcome::{Lost, Resent, Unaffected};
+    use Interruption::{AnnounceClose, BlackHole, CloseAnnounced, CloseListener, ResetConnections};
+    use RequestStage::{InTransit, ListenBacklog, Processing};
+    let is_new_connection = connections == Connections::New;
     match (interruption, stage) {
-        (
-            Interruption::BlackHole,
-            RequestStage::InTransit | RequestStage::Processing | RequestStage::ListenBacklog(_),
-        ) => InFlightOutcome::Lost(LossCause::BlackHole),
-        (Interruption::ResetConnections, RequestStage::Processing | RequestStage::ListenBacklog(_)) => {
-            InFlightOutcome::Lost(LossCause::Reset)
-        }
-        (
-            Interruption::AnnounceClose,
-            RequestStage::InTransit | RequestStage::Processing | RequestStage::ListenBacklog(_),
-        ) => InFlightOutcome::Unaffected,
+        (BlackHole, InTransit | Processing | ListenBacklog(_)) => Lost(LossCause::BlackHole),
+        (AnnounceClose, InTransit | Processing | ListenBacklog(_)) => Unaffected,
+        (ResetConnections, Processing | ListenBacklog(_)) => Lost(LossCause::Reset),
         // Closing a listening socket resets connections that it has not yet accepted: tcp(7), listen(2).
-        (Interruption::CloseListener | Interruption::CloseAnnounced, RequestStage::ListenBacklog(_)) if !kept => {
-            InFlightOutcome::Lost(LossCause::Reset)
-        }
-        (Interruption::CloseListener | Interruption::CloseAnnounced, RequestStage::ListenBacklog(_)) => {
-            InFlightOutcome::Unaffected
-        }
-        (Interruption::CloseListener | Interruption::CloseAnnounced, RequestStage::Processing) => {
-            InFlightOutcome::Unaffected
-        }
-        (
-            Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAnnounced,
-            RequestStage::InTransit,
-        ) if !kept => InFlightOutcome::Lost(LossCause::Refused),
-        (Interruption::CloseAnnounced, RequestStage::InTransit) => InFlightOutcome::Unaffected,
-        (Interruption::ResetConnections | Interruption::CloseListener, RequestStage::InTransit) if idempotent => {
-            InFlightOutcome::Resent
-        }
-        (Interruption::ResetConnections | Interruption::CloseListener, RequestStage::InTransit) => {
-            InFlightOutcome::Lost(LossCause::Reset)
-        }
+        (CloseListener | CloseAnnounced, ListenBacklog(_)) if is_new_connection => Lost(LossCause::Reset),
+        (CloseListener | CloseAnnounced, Processing | ListenBacklog(_)) => Unaffected,
+        (ResetConnections | CloseListener | CloseAnnounced, InTransit) if is_new_connection => Lost(LossCause::Refused),
+        (CloseAnnounced, InTransit) => Unaffected,
+        (ResetConnections | CloseListener, InTransit) if idempotent => Resent,
+        (ResetConnections | CloseListener, InTransit) => Lost(LossCause::Reset),
     }
 }
 

@@ -13,9 +13,7 @@ use super::load_balancers::LbTargetRequestFilter;
 use super::mode::RequestMode;
 use super::request_shares::TrafficSplit;
 use super::service_time::{ServiceTime, ServiceTimes};
-use super::time_at_risk::LossRisk;
 use crate::base::{Span, Time};
-use crate::engine::Draw;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::fact::{Fact, LossCause};
@@ -23,12 +21,14 @@ use crate::world::purpose::Purpose;
 use crate::world::spec::ClientPlacement;
 use crate::world::tables::targets::LbTarget;
 
-/// A stage of a request's progress, such as in transit or being processed, by which in-flight requests are selected.
+/// Selects the in-flight requests that a failure affects, and says how long they stay in flight.
 #[derive(Clone, Copy)]
-struct RequestProgress {
-    stage: RequestStage,
+struct InFlightSelection<'a> {
+    /// Returns which fraction of a batch's requests is affected.
+    affected_fraction: &'a dyn Fn(&InFlightRequestBatch) -> f64,
     /// The time that a request takes to reach the pod.
-    network_delay: Span,
+    delay: Span,
+    service_times: ServiceTimes,
 }
 
 impl ClientGroup {
@@ -49,9 +49,10 @@ impl ClientGroup {
             return;
         }
         let at_end = self.proxy_tier.is_some() && backends.workload_of(pod) == self.backend_workload();
-        let (time, delay) = self.service_times_and_delay(pod, backends, ctx);
+        let (service_times, delay) = self.service_times_and_delay(pod, backends, ctx);
         let periods = self.endpoint_periods_of(pod);
         let part = move |past: &InFlightRequestBatch| past.request_fraction_at_pod(pod, &periods);
+        let selection = InFlightSelection { affected_fraction: &part, delay, service_times };
         let closes = matches!(interruption, Interruption::CloseListener | Interruption::CloseAnnounced);
         let backlog = RequestStage::ListenBacklog(self.accept_backlog_delay(ctx));
         for stage in [RequestStage::InTransit, RequestStage::Processing].into_iter().chain(closes.then_some(backlog)) {
@@ -65,15 +66,7 @@ impl ClientGroup {
             } else {
                 outcome
             };
-            self.apply_in_flight_outcome(
-                Some(pod),
-                outcome,
-                RequestProgress { stage, network_delay: delay },
-                time,
-                &part,
-                ledger,
-                ctx,
-            );
+            self.apply_in_flight_outcome(Some(pod), outcome, stage, selection, ledger, ctx);
         }
         self.interrupt_single_requests_to(pod, interruption, ledger, ctx);
         if matches!(interruption, Interruption::ResetConnections | Interruption::BlackHole) {
@@ -134,24 +127,14 @@ impl ClientGroup {
         else {
             return;
         };
-        let time = self.end_to_end_times(pod, backends, ctx);
         let part = |past: &InFlightRequestBatch| through.request_fraction_via_target(past);
+        let selection = self.select_in_flight(pod, &part, backends, ctx);
         let spec = &ctx.spec.groups[self.id];
         let of = |stage| in_flight_outcome(interruption, stage, spec.connections, spec.idempotent);
-        for (stage, outcome) in [
-            (RequestStage::InTransit, self.outcome_after_balancer_retry(of(RequestStage::InTransit), ctx)),
-            (RequestStage::Processing, of(RequestStage::Processing)),
-        ] {
-            self.apply_in_flight_outcome(
-                None,
-                outcome,
-                RequestProgress { stage, network_delay: ClientGroup::network_delay(ctx) },
-                time,
-                &part,
-                ledger,
-                ctx,
-            );
-        }
+        let in_transit = self.outcome_after_balancer_retry(of(RequestStage::InTransit), ctx);
+        let processing = of(RequestStage::Processing);
+        self.apply_in_flight_outcome(None, in_transit, RequestStage::InTransit, selection, ledger, ctx);
+        self.apply_in_flight_outcome(None, processing, RequestStage::Processing, selection, ledger, ctx);
         self.in_flight_intervals.iter_mut().for_each(|past| through.remove_target_requests_from(past));
     }
 
@@ -167,18 +150,12 @@ impl ClientGroup {
         if on_node == 0 || self.mode == RequestMode::Streams {
             return;
         }
-        let Some(time) = self.first_serving_pod().map(|pod| self.end_to_end_times(pod, backends, ctx)) else { return };
+        let Some(pod) = self.first_serving_pod() else { return };
         let part = move |past: &InFlightRequestBatch| (on_node as f64 / past.client_count as f64).min(1.0);
+        let (selection, lost) =
+            (self.select_in_flight(pod, &part, backends, ctx), InFlightOutcome::Lost(LossCause::BlackHole));
         for stage in [RequestStage::InTransit, RequestStage::Processing] {
-            self.apply_in_flight_outcome(
-                None,
-                InFlightOutcome::Lost(LossCause::BlackHole),
-                RequestProgress { stage, network_delay: ClientGroup::network_delay(ctx) },
-                time,
-                &part,
-                ledger,
-                ctx,
-            );
+            self.apply_in_flight_outcome(None, lost, stage, selection, ledger, ctx);
         }
         self.fail_single_requests_from(node, ledger, ctx);
     }
@@ -191,15 +168,11 @@ impl ClientGroup {
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
-        let Some(time) = self.first_serving_pod().map(|pod| self.end_to_end_times(pod, backends, ctx)) else { return };
+        let Some(pod) = self.first_serving_pod() else { return };
         let part = |past: &InFlightRequestBatch| (1.0 / past.client_count as f64).min(1.0);
-        for stage in [RequestStage::InTransit, RequestStage::Processing] {
-            let progress = RequestProgress { stage, network_delay: ClientGroup::network_delay(ctx) };
-            let gone: u64 =
-                self.take_in_flight_requests(progress, time, &part, ctx).iter().map(|flow| flow.count).sum();
-            ledger.ok -= gone;
-            ledger.abandoned += gone;
-        }
+        let interrupted = self.take_in_flight_count(self.select_in_flight(pod, &part, backends, ctx), ctx);
+        ledger.ok -= interrupted;
+        ledger.abandoned += interrupted;
         let gone = self.single_requests.drop_requests_of_client(location);
         ledger.in_flight -= gone;
         ledger.abandoned += gone;
@@ -220,7 +193,6 @@ impl ClientGroup {
         pods.sort_unstable();
         pods.dedup();
         for pod in pods {
-            let time = self.end_to_end_times(pod, backends, ctx);
             let periods = self.endpoint_periods_of(pod);
             let part = move |past: &InFlightRequestBatch| match &past.shares {
                 TrafficSplit::PerPod(shares) => {
@@ -228,13 +200,9 @@ impl ClientGroup {
                 }
                 TrafficSplit::Even(_) => past.request_fraction_at_pod(pod, &periods),
             };
-            for stage in [RequestStage::InTransit, RequestStage::Processing] {
-                let progress = RequestProgress { stage, network_delay: ClientGroup::network_delay(ctx) };
-                let open: u64 =
-                    self.take_in_flight_requests(progress, time, &part, ctx).iter().map(|flow| flow.count).sum();
-                ledger.ok -= open;
-                ledger.in_flight += open;
-            }
+            let in_flight = self.take_in_flight_count(self.select_in_flight(pod, &part, backends, ctx), ctx);
+            ledger.ok -= in_flight;
+            ledger.in_flight += in_flight;
         }
         self.in_flight_intervals.clear();
     }
@@ -255,102 +223,85 @@ impl ClientGroup {
         }
     }
 
-    /// Applies `outcome` (lost, resent or unaffected) to requests at the stage `position`, such as in transit.
-    /// `affected_fraction` returns which fraction of a past time interval's requests is affected.
-    #[allow(clippy::too_many_arguments)]
+    /// Selects in-flight requests that take as long as those to `pod`.
+    fn select_in_flight<'a>(
+        &self,
+        pod: PodId,
+        affected_fraction: &'a dyn Fn(&InFlightRequestBatch) -> f64,
+        backends: &Backends,
+        ctx: &Ctx<'_>,
+    ) -> InFlightSelection<'a> {
+        let service_times = self.end_to_end_times(pod, backends, ctx);
+        InFlightSelection { affected_fraction, delay: ClientGroup::network_delay(ctx), service_times }
+    }
+
+    /// Removes the selected requests that are in transit or being processed, and returns their number.
+    fn take_in_flight_count(&mut self, selection: InFlightSelection<'_>, ctx: &Ctx<'_>) -> u64 {
+        let stages = [RequestStage::InTransit, RequestStage::Processing].into_iter();
+        stages.flat_map(|stage| self.take_in_flight_requests(stage, selection, ctx)).map(|batch| batch.count).sum()
+    }
+
+    /// Resends or fails the selected in-flight requests that are at `stage`, as `outcome` says.
     fn apply_in_flight_outcome(
         &mut self,
         pod: Option<PodId>,
         outcome: InFlightOutcome,
-        position: RequestProgress,
-        service_times: ServiceTimes,
-        affected_fraction: &dyn Fn(&InFlightRequestBatch) -> f64,
+        stage: RequestStage,
+        selection: InFlightSelection<'_>,
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
         if outcome == InFlightOutcome::Unaffected {
             return;
         }
-        let RequestProgress { stage, network_delay: delay } = position;
-        let flows = self.take_in_flight_requests(position, service_times, affected_fraction, ctx);
-        let began = flows.iter().map(|flow| flow.from).min();
-        let busy = flows.iter().any(|flow| flow.is_cpu_contended);
-        for flow in flows {
-            ledger.ok -= flow.count;
-            match outcome {
-                InFlightOutcome::Unaffected => ledger.ok += flow.count,
-                InFlightOutcome::Resent => {
-                    ledger.in_flight += flow.count;
-                    self.retries.push(RequestBatch { from: ctx.now, to: ctx.now, is_resend: true, ..flow });
-                }
-                InFlightOutcome::Lost(loss) => {
-                    let since = match stage {
-                        RequestStage::InTransit => delay,
-                        RequestStage::ListenBacklog(waits) => delay + waits,
-                        RequestStage::Processing => {
-                            service_times.for_cpu_contention(flow.is_cpu_contended).max_time_in_flight() + delay
-                        }
-                    };
-                    let from = flow.from.max(ctx.now - since);
-                    self.retry_or_count_as_lost(
-                        (pod, loss),
-                        RequestBatch { from, ..flow }.resent_now_if_retries_left(ctx.now),
-                        ledger,
-                        ctx,
-                    );
-                }
-            }
-        }
-        if let (InFlightOutcome::Lost(loss), Some(began)) = (outcome, began) {
-            self.record_time_at_risk((pod, loss), began, position, service_times.for_cpu_contention(busy), ctx);
-        }
-    }
-
-    /// Records the past period in which a request could have been sent and then lost to this interruption.
-    fn record_time_at_risk(
-        &mut self,
-        risk: LossRisk,
-        earliest_send_time: Time,
-        position: RequestProgress,
-        service_time: ServiceTime,
-        ctx: &mut Ctx<'_>,
-    ) {
-        let RequestProgress { stage, network_delay: delay } = position;
-        let reach = match stage {
-            RequestStage::InTransit => delay,
-            RequestStage::ListenBacklog(waits) => delay + waits,
-            RequestStage::Processing => delay + service_time.median(),
+        let (now, batches) = (ctx.now, self.take_in_flight_requests(stage, selection, ctx));
+        let count: u64 = batches.iter().map(|batch| batch.count).sum();
+        ledger.ok -= count;
+        let InFlightOutcome::Lost(loss) = outcome else {
+            ledger.in_flight += count;
+            let resent = |batch| RequestBatch { from: now, to: now, is_resend: true, ..batch };
+            return self.retries.extend(batches.into_iter().map(resent));
         };
-        let from = earliest_send_time.max(ctx.now - reach);
-        if from < ctx.now {
-            self.time_at_risk.add_period_at_risk(from, ctx.now);
-            let (pod, loss) = risk;
-            ctx.note(Fact::Exposed { group: self.id, pod, loss, lasting: ctx.now.since(from) });
+        let InFlightSelection { delay, service_times, .. } = selection;
+        let age_at_stage = |processing_time: Span| match stage {
+            RequestStage::InTransit => delay,
+            RequestStage::ListenBacklog(wait) => delay + wait,
+            RequestStage::Processing => delay + processing_time,
+        };
+        for &batch in &batches {
+            let longest = service_times.for_cpu_contention(batch.is_cpu_contended).max_time_in_flight();
+            // Retries are timed from now, when the client notices the failure. Lost requests keep their send time.
+            let failed = match batch.retries_left {
+                0 => RequestBatch { from: batch.from.max(now - age_at_stage(longest)), ..batch },
+                _ => RequestBatch { from: now, to: now, ..batch },
+            };
+            self.retry_or_count_as_lost((pod, loss), failed, ledger, ctx);
+        }
+        // Record the past period in which a request could have been sent and then lost to this interruption.
+        let Some(earliest_send_time) = batches.iter().map(|batch| batch.from).min() else { return };
+        let median = service_times.for_cpu_contention(batches.iter().any(|batch| batch.is_cpu_contended)).median();
+        let from = earliest_send_time.max(now - age_at_stage(median));
+        if from < now {
+            self.time_at_risk.add_period_at_risk(from, now);
+            ctx.note(Fact::Exposed { group: self.id, pod, loss, lasting: now.since(from) });
         }
     }
 
-    /// Removes and returns the in-flight requests that are at the stage `position`, such as in transit.
-    /// `affected_fraction` returns which fraction of a past time interval's requests is affected.
+    /// Removes and returns the selected in-flight requests that are at `stage`.
     fn take_in_flight_requests(
         &mut self,
-        position: RequestProgress,
-        service_times: ServiceTimes,
-        affected_fraction: &dyn Fn(&InFlightRequestBatch) -> f64,
+        stage: RequestStage,
+        selection: InFlightSelection<'_>,
         ctx: &Ctx<'_>,
     ) -> Vec<RequestBatch> {
-        let RequestProgress { stage, network_delay: delay } = position;
-        let mut draw: Draw = ctx.draw(Purpose::InFlight, self.name, self.interruption_count);
+        let InFlightSelection { affected_fraction, delay, service_times } = selection;
+        let mut draw = ctx.draw(Purpose::InFlight, self.name, self.interruption_count);
         self.interruption_count += 1;
         let mut taken = Vec::new();
         for past in self.in_flight_intervals.iter_mut().rev() {
-            let share = affected_fraction(past)
-                * request_fraction_at_stage(
-                    stage,
-                    past.requests,
-                    ctx.now,
-                    delay,
-                    service_times.for_cpu_contention(past.requests.is_cpu_contended),
-                );
+            let service_time = service_times.for_cpu_contention(past.requests.is_cpu_contended);
+            let share =
+                affected_fraction(past) * request_fraction_at_stage(stage, past.requests, ctx.now, delay, service_time);
             if share <= 0.0 {
                 continue;
             }
@@ -396,27 +347,13 @@ impl ClientGroup {
         ledger.in_flight -= streams;
         ledger.ok += streams - lost;
         if lost > 0 {
-            let flow = RequestBatch {
-                from: ctx.now,
-                to: ctx.now,
-                count: lost,
-                expected_count: lost as f64,
-                retries_left: 0,
-                is_resend: false,
-                is_cpu_contended: false,
-            };
+            let (from, to) = (ctx.now, ctx.now);
+            let flow = RequestBatch { from, to, count: lost, expected_count: lost as f64, ..RequestBatch::default() };
             self.retry_or_count_as_lost((pod, LossCause::StreamDropped), flow, ledger, ctx);
             let lasting = ClientGroup::network_delay(ctx).max(Span::nanos(1));
             self.time_at_risk.add_period_at_risk(ctx.now - lasting, ctx.now);
             ctx.note(Fact::Exposed { group: self.id, pod, loss: LossCause::StreamDropped, lasting });
         }
-    }
-}
-
-impl RequestBatch {
-    /// Moves requests that have retries left to `now`, the time at which their clients notice the failure.
-    fn resent_now_if_retries_left(self, now: Time) -> RequestBatch {
-        if self.retries_left > 0 { RequestBatch { from: now, to: now, ..self } } else { self }
     }
 }
 

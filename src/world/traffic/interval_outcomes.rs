@@ -5,12 +5,13 @@
 //! of a Poisson process). Missing or unhealthy keep-alive connections are few, so they are simulated individually.
 
 use super::backends::Backends;
-use super::batches::{InFlightRequestBatch, RequestBatch};
+use super::batches::{InFlightRequestBatch, RequestBatch, sample_losses_by_cause};
 use super::connections::RequestCount;
 use super::groups::ClientGroup;
 use super::in_flight_outcome::failure_detection_delay;
 use super::ledger::RequestTotals;
 use super::mode::RequestMode;
+use super::numeric::sum_adjacent_duplicates;
 use super::request_shares::{RequestShare, TrafficSplit};
 use super::service_time::ServiceTimes;
 use super::time_at_risk::{LossRisk, loss_risk_sort_key};
@@ -50,16 +51,8 @@ impl ClientGroup {
         if self.clients.is_empty() || self.mode == RequestMode::Streams {
             return;
         }
-        let tries = ctx.spec.groups[self.id].retries;
-        let mut fresh = RequestBatch {
-            from,
-            to,
-            count: 0,
-            expected_count: 0.0,
-            retries_left: tries,
-            is_resend: false,
-            is_cpu_contended: backends.cpus_contended,
-        };
+        let (retries_left, is_cpu_contended) = (ctx.spec.groups[self.id].retries, backends.cpus_contended);
+        let mut fresh = RequestBatch { from, to, retries_left, is_cpu_contended, ..RequestBatch::default() };
         if self.mode == RequestMode::PerRequest {
             // Individually simulated requests get their outcomes from events, so only record their distribution over
             // pods.
@@ -149,7 +142,6 @@ impl ClientGroup {
         backends: &Backends,
     ) -> Vec<(LossRisk, u64, f64)> {
         let weight = 1.0 / self.clients.len() as f64;
-        let seconds = batch.to.since(batch.from).as_secs_f64();
         let mut classes: Vec<(LossRisk, f64)> =
             self.outcome_totals.connect_failure_probabilities().map(|(risk, part)| (risk, part * weight)).collect();
         for location in self.outcome_totals.clients_with_varying_outcomes() {
@@ -157,7 +149,7 @@ impl ClientGroup {
             let client = &mut self.clients[place];
             // Record stale conntrack entries first: those created in this time interval already affect its own
             // requests.
-            client.record_stale_conntrack(batch, batch.expected_count * weight, seconds);
+            client.record_stale_conntrack(batch, batch.expected_count * weight);
             let picks = client.connect_outcomes_between(batch.from, batch.to, backends);
             classes.extend(picks.failures.iter().map(|(risk, part)| (*risk, part * weight)));
         }
@@ -165,23 +157,9 @@ impl ClientGroup {
             return expected_losses_by_cause(&classes, batch.expected_count);
         }
         classes.sort_by_key(|(risk, _)| loss_risk_sort_key(risk));
-        classes.dedup_by(|later, first| {
-            let same = later.0 == first.0;
-            if same {
-                first.1 += later.1;
-            }
-            same
-        });
-        let good = self.outcome_totals.any_client_can_connect();
-        let (mut left, mut share) = (batch.count, 1.0);
-        let last = classes.len();
-        let split = classes.into_iter().enumerate().map(|(place, (risk, part))| {
-            let all = !good && place + 1 == last;
-            let count = if all { left } else { rngs.outcomes.binomial(left, (part / share).min(1.0)) };
-            (left, share) = (left - count, share - part);
-            (risk, count, batch.expected_count * part)
-        });
-        split.collect()
+        sum_adjacent_duplicates(&mut classes);
+        let all_fail = !self.outcome_totals.any_client_can_connect();
+        sample_losses_by_cause(&classes, batch.count, batch.expected_count, all_fail, &mut rngs.outcomes)
     }
 
     #[inline(never)]
@@ -193,7 +171,6 @@ impl ClientGroup {
         ctx: &Ctx<'_>,
     ) -> Vec<(LossRisk, u64, f64)> {
         let all = self.clients.len();
-        let seconds = batch.to.since(batch.from).as_secs_f64();
         let idempotent = ctx.spec.groups[self.id].idempotent;
         self.keep_alive_sent = (self.keep_alive_sent.0 + batch.count, self.keep_alive_sent.1 + batch.expected_count);
         let (mut left, mut others) = (batch.count, all);
@@ -228,7 +205,7 @@ impl ClientGroup {
                 &mut rngs.connections,
             );
             lost.extend(used.lost);
-            client.record_stale_conntrack(batch, used.expected_attempts, seconds);
+            client.record_stale_conntrack(batch, used.expected_attempts);
             self.update_client_request_outcomes(place, backends, ctx);
         }
         if !locations.is_empty() {
@@ -282,11 +259,10 @@ impl ClientGroup {
     #[inline]
     fn record_answered_batch(&mut self, batch: RequestBatch) {
         self.is_in_flight_unsorted |= self.in_flight_intervals.back().is_some_and(|last| last.requests.to > batch.to);
-        let classes = self.target_classes.clone();
         self.in_flight_intervals.push_back(InFlightRequestBatch {
             requests: batch,
             shares: self.shares.clone(),
-            target_classes: classes,
+            target_classes: self.target_classes.clone(),
             client_count: self.clients.len(),
             uninterrupted_fraction: 1.0,
         });
@@ -321,11 +297,8 @@ impl ClientGroup {
         let of = |share: &RequestShare| match backends.serving_profile(share.pod).slowdown_factor {
             1 => share.fraction * given_up[usize::from(backends.pods[share.pod].is_at_full_speed())],
             _ => {
-                share.fraction
-                    * self
-                        .end_to_end_times(share.pod, backends, ctx)
-                        .for_cpu_contention(backends.cpus_contended)
-                        .timeout_fraction()
+                let times = self.end_to_end_times(share.pod, backends, ctx);
+                share.fraction * times.for_cpu_contention(backends.cpus_contended).timeout_fraction()
             }
         };
         match &self.shares {

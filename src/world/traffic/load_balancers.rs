@@ -22,11 +22,8 @@ impl Traffic {
     /// Applies a change to the targets of the workload's external load balancer.
     pub fn targets_changed(&mut self, app: AppId, ctx: &mut Ctx<'_>) {
         let before = self.backends.balancer_targets(app).map_or(0, |classes| classes.targets().len());
-        self.on_lb_target_list_spliced(
-            app,
-            &TargetListChange { removed: 0..before, added_count: ctx.targets.of(app).len() },
-            ctx,
-        );
+        let splice = TargetListChange { removed: 0..before, added_count: ctx.targets.of(app).len() };
+        self.on_lb_target_list_spliced(app, &splice, ctx);
     }
 
     /// Updates the external clients of a workload after part of its load balancer's target list was replaced
@@ -56,12 +53,8 @@ impl Traffic {
             let groups = self.external_client_groups(app, ctx.spec);
             let Some(reach) = groups.iter().map(|id| self.groups[*id].max_time_in_flight).max() else { continue };
             self.backends.add_balancer(app, BalancerTargets::new(reach));
-            self.apply_target_changes(
-                app,
-                &TargetListChange { removed: 0..0, added_count: ctx.targets.of(app).len() },
-                &groups,
-                ctx,
-            );
+            let splice = TargetListChange { removed: 0..0, added_count: ctx.targets.of(app).len() };
+            self.apply_target_changes(app, &splice, &groups, ctx);
         }
     }
 
@@ -127,16 +120,9 @@ impl Traffic {
 
     /// Returns the client groups that connect through the workload's load balancer.
     fn external_client_groups(&self, app: AppId, spec: &Spec) -> Vec<GroupId> {
-        let outside = |id: &GroupId| match spec.groups[*id].place {
-            ClientPlacement::Outside => true,
-            ClientPlacement::Pool(_) | ClientPlacement::App(_) => false,
-        };
-        self.groups_by_target_app[app]
-            .iter()
-            .copied()
-            .filter(outside)
-            .filter(|id| self.groups[*id].app == app)
-            .collect()
+        let is_external =
+            |id: &GroupId| spec.groups[*id].place == ClientPlacement::Outside && self.groups[*id].app == app;
+        self.groups_by_target_app[app].iter().copied().filter(is_external).collect()
     }
 }
 
@@ -206,14 +192,12 @@ impl LbTargetRequestFilter {
             return;
         }
         let class = self.history.forwarding_class_at(interval.requests.from);
-        let rest = |share: &RequestShare| match (
-            self.share_uses_target(share, class),
-            f64::from(lb_target_count_of_share(share, interval)),
-        ) {
-            (false, _) => Some(*share),
-            (true, targets) => {
-                (targets > 1.0).then(|| RequestShare { fraction: share.fraction - share.fraction / targets, ..*share })
+        let rest = |share: &RequestShare| {
+            if !self.share_uses_target(share, class) {
+                return Some(*share);
             }
+            let targets = f64::from(lb_target_count_of_share(share, interval));
+            (targets > 1.0).then(|| RequestShare { fraction: share.fraction - share.fraction / targets, ..*share })
         };
         interval.shares =
             TrafficSplit::PerPod(interval.shares.per_pod_request_shares().iter().filter_map(rest).collect());

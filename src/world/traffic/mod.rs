@@ -18,7 +18,7 @@
 //!
 //! - Requests: `arrivals`, `service_time`, `batches`, `in_flight_outcome`, and the results (`ledger`, `time_at_risk`).
 //! - Probabilities: `connect_outcomes`, `balancer_retries`, `proxy_tier`, and their sums over a group's clients
-//!   (`outcome_totals`, `request_shares`, `endpoint_history`).
+//!   (`outcome_totals`, `request_shares`, `endpoint_history`). `numeric` has shared arithmetic.
 //! - One `client`: its connection pool (`connections`, `mru_pool`, `busy_connections`), its `conntrack` entries, and
 //!   its use of DNS (`addressing`, `address_cache`, `dns_queries`).
 //!
@@ -63,6 +63,7 @@ mod ledger;
 mod load_balancers;
 mod mode;
 mod mru_pool;
+mod numeric;
 mod outcome_totals;
 mod process;
 mod proxy_tier;
@@ -283,11 +284,8 @@ impl Traffic {
     /// right after [`Traffic::begin`] for the initial nodes.
     pub fn name_node(&mut self, node: NodeId, name: Name, pool: Option<PoolId>, ctx: &mut Ctx<'_>) {
         self.backends.add_new_nodes(ctx);
-        let stands = |id: &GroupId| match ctx.spec.groups[*id].place {
-            ClientPlacement::Pool(place) => Some(place) == pool,
-            ClientPlacement::App(_) | ClientPlacement::Outside => false,
-        };
-        let groups: Vec<GroupId> = self.groups.ids().filter(stands).collect();
+        let runs_in_pool = |id: &GroupId| Some(ctx.spec.groups[*id].place) == pool.map(ClientPlacement::Pool);
+        let groups: Vec<GroupId> = self.groups.ids().filter(runs_in_pool).collect();
         self.count_requests_until_now(&groups, ctx);
         self.backends.set_node_identity(node, name, pool);
         self.recompute_connect_odds_for_node(Some(node), &groups, ctx);
@@ -302,30 +300,19 @@ impl Traffic {
     /// Handles a traffic timer event.
     pub fn step(&mut self, event: TrafficEvent, ctx: &mut Ctx<'_>) {
         match event {
-            TrafficEvent::Listens { pod, process } if self.is_current_process(pod, process) => {
-                self.start_listening(pod, ctx)
-            }
-            TrafficEvent::Reacts { pod, process } if self.is_current_process(pod, process) => {
-                self.handle_sigterm(pod, ctx)
-            }
-            TrafficEvent::Closes { pod, process } if self.is_current_process(pod, process) => {
-                self.close_listener(pod, Interruption::CloseAnnounced, ctx);
-            }
-            TrafficEvent::Exits { pod, process } if self.is_current_process(pod, process) => {
-                self.exit_when_idle(pod, ctx)
-            }
-            TrafficEvent::WarmedUp { pod, process } if self.is_current_process(pod, process) => {
-                self.on_warmed_up(pod, ctx)
-            }
-            TrafficEvent::Frees { pod, process } if self.is_current_process(pod, process) => {
-                self.release_pod_worker(pod, ctx)
-            }
-            TrafficEvent::Listens { .. }
-            | TrafficEvent::Reacts { .. }
-            | TrafficEvent::Closes { .. }
-            | TrafficEvent::Exits { .. }
-            | TrafficEvent::WarmedUp { .. }
-            | TrafficEvent::Frees { .. } => {}
+            TrafficEvent::Listens { pod, process }
+            | TrafficEvent::Reacts { pod, process }
+            | TrafficEvent::Closes { pod, process }
+            | TrafficEvent::Exits { pod, process }
+            | TrafficEvent::WarmedUp { pod, process }
+            | TrafficEvent::Frees { pod, process }
+                if !self.is_current_process(pod, process) => {}
+            TrafficEvent::Listens { pod, .. } => self.start_listening(pod, ctx),
+            TrafficEvent::Reacts { pod, .. } => self.handle_sigterm(pod, ctx),
+            TrafficEvent::Closes { pod, .. } => self.close_listener(pod, Interruption::CloseAnnounced, ctx),
+            TrafficEvent::Exits { pod, .. } => self.exit_when_idle(pod, ctx),
+            TrafficEvent::WarmedUp { pod, .. } => self.on_warmed_up(pod, ctx),
+            TrafficEvent::Frees { pod, .. } => self.release_pod_worker(pod, ctx),
             TrafficEvent::RateTurns { group } => self.on_rate_change(group, ctx),
             TrafficEvent::ProcessorsRest if ctx.now >= self.cpu_contention_until => self.set_cpu_contention(false, ctx),
             TrafficEvent::ProcessorsRest => {}
@@ -354,30 +341,9 @@ impl Traffic {
         }
     }
 
-    /// Starts the pod's process after its container has started.
-    pub fn container_started(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        self.start_process(pod, ctx);
-    }
     /// Cancels the pending start-up of the pod's new process, so it never listens.
     pub fn never_listens(&mut self, pod: PodId) {
         self.backends.pods[pod].bump_generation();
-    }
-    /// Sends SIGTERM to the pod's process.
-    pub fn sigterm(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        self.deliver_sigterm(pod, ctx);
-    }
-    /// Kills the pod's process and resets its connections.
-    pub fn sigkill(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        self.kill_process(pod, ctx);
-    }
-    /// Records that the pod's sandbox was created (`true`) or removed. Without a sandbox, packets to the pod are
-    /// dropped.
-    pub fn sandbox(&mut self, pod: PodId, there: bool, ctx: &mut Ctx<'_>) {
-        self.set_sandbox_exists(pod, there, ctx);
-    }
-    /// Applies a change in a node's power state or network link.
-    pub fn host_changed(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        self.sync_node_power_and_link(node, ctx);
     }
     /// Applies a kube-proxy sync that moved a node's rules from EndpointSlice revision `from` to `to`.
     pub fn rules_changed(&mut self, node: NodeId, from: Revision, to: Revision, ctx: &mut Ctx<'_>) {
@@ -444,10 +410,7 @@ impl Traffic {
     }
     /// Starts or ends a cluster DNS outage. Clients inside the cluster need DNS for every new connection.
     pub fn set_dns(&mut self, answers: bool, ctx: &mut Ctx<'_>) {
-        let inside = |id: &GroupId| match ctx.spec.groups[*id].place {
-            ClientPlacement::Pool(_) | ClientPlacement::App(_) => true,
-            ClientPlacement::Outside => false,
-        };
+        let inside = |id: &GroupId| ctx.spec.groups[*id].place != ClientPlacement::Outside;
         let groups: Vec<GroupId> = self.groups.ids().filter(inside).collect();
         self.count_requests_until_now(&groups, ctx);
         self.backends.dns_down = !answers;
@@ -505,10 +468,8 @@ impl Traffic {
     }
 
     fn is_current_process(&self, pod: PodId, generation: u32) -> bool {
-        self.backends
-            .pods
-            .get(pod)
-            .is_some_and(|known| known.generation() == generation && known.stage != ProcessStage::None)
+        let process = self.backends.pods.get(pod);
+        process.is_some_and(|process| process.generation() == generation && process.stage != ProcessStage::None)
     }
     fn count_requests_until_now(&mut self, groups: &[GroupId], ctx: &mut Ctx<'_>) {
         self.count_requests_for_node(None, groups, ctx);
@@ -523,13 +484,8 @@ impl Traffic {
     }
     fn recompute_connect_odds_for_node(&mut self, changed_node: Option<NodeId>, groups: &[GroupId], ctx: &mut Ctx<'_>) {
         for id in groups.iter().copied() {
-            self.groups[id].refresh_clients_and_outcomes(
-                changed_node,
-                &self.backends,
-                &mut self.routing_tables,
-                &mut self.ledgers[id],
-                ctx,
-            );
+            let (group, ledger) = (&mut self.groups[id], &mut self.ledgers[id]);
+            group.refresh_clients_and_outcomes(changed_node, &self.backends, &mut self.routing_tables, ledger, ctx);
         }
     }
     fn on_rate_change(&mut self, id: GroupId, ctx: &mut Ctx<'_>) {
@@ -547,13 +503,11 @@ impl Traffic {
     }
     /// Frees one of the pod's workers and starts the next queued request that has not timed out.
     fn release_pod_worker(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        let Some(desk) = self.queues.get_mut(&pod) else { return };
-        desk.busy_workers = desk.busy_workers.saturating_sub(1);
-        while let Some((group, call, generation)) = ClientGroup::pop_queued_request(&mut self.queues, pod) {
-            if self.groups[group].start_processing(pod, call, generation, &self.backends, ctx) {
-                if let Some(desk) = self.queues.get_mut(&pod) {
-                    desk.busy_workers += 1;
-                }
+        let Some(queue) = self.queues.get_mut(&pod) else { return };
+        queue.busy_workers = queue.busy_workers.saturating_sub(1);
+        while let Some((group, slot, generation)) = queue.waiting.pop_front() {
+            if self.groups[group].start_processing(pod, slot, generation, &self.backends, ctx) {
+                queue.busy_workers += 1;
                 return;
             }
         }

@@ -34,18 +34,15 @@ fn can_reach_concurrency_limit(app: AppId, spec: &Spec) -> bool {
 
 /// Selects how requests are simulated: individually if they affect each other through a pod's queue or a retry budget.
 pub(super) fn request_simulation_mode(spec: &ClientGroupSpec, cluster: &Spec) -> RequestMode {
-    match (spec.connections, spec.settling) {
-        (Connections::Stream { .. }, _) => RequestMode::Streams,
-        (Connections::New | Connections::KeptAlive { .. } | Connections::LastUsed, RequestModel::PerRequest) => {
-            RequestMode::PerRequest
-        }
-        (Connections::New | Connections::KeptAlive { .. } | Connections::LastUsed, RequestModel::Interval) => {
-            let budget = spec.retries > 0 && spec.retry_budget.is_some();
-            if budget || can_reach_concurrency_limit(spec.app, cluster) {
-                RequestMode::PerRequest
-            } else {
-                RequestMode::Aggregated
-            }
-        }
+    let has_retry_budget = spec.retries > 0 && spec.retry_budget.is_some();
+    if matches!(spec.connections, Connections::Stream { .. }) {
+        RequestMode::Streams
+    } else if spec.settling == RequestModel::PerRequest
+        || has_retry_budget
+        || can_reach_concurrency_limit(spec.app, cluster)
+    {
+        RequestMode::PerRequest
+    } else {
+        RequestMode::Aggregated
     }
 }

@@ -16,6 +16,7 @@ use super::connections::{
     CheckoutResult, ConnectAttempts, ConnectionHealth, ConnectionPool, ConnectionPoolLosses, OpenConnectionGroup,
     RequestCount, assign_failure_causes,
 };
+use super::numeric::failures_before_success;
 use super::time_at_risk::LossRisk;
 use crate::engine::Draw;
 use crate::world::messages::fact::LossCause;
@@ -56,19 +57,16 @@ impl ConnectionPool {
         let shares: Vec<f64> =
             self.request_fractions_by_recency(busy).map(|(open, share)| share / open.count.max(1) as f64).collect();
         for (open, share) in self.open.iter_mut().zip(shares) {
-            let loss = match open.health(backends) {
-                ConnectionHealth::Live => continue,
-                ConnectionHealth::CloseAnnounced => None,
-                ConnectionHealth::Unresponsive => Some(LossCause::BlackHole),
-                ConnectionHealth::Reset if idempotent => None,
-                ConnectionHealth::Reset => Some(LossCause::Reset),
-            };
+            let health = open.health(backends);
+            if health == ConnectionHealth::Live {
+                continue;
+            }
             // The probability that any request uses this unhealthy connection. The first such request closes it.
             let hit = |requests: f64| -libm::expm1(-requests * share);
             let count = draw.binomial(open.count, hit(sent as f64)).min(left);
             let expected = open.count as f64 * hit(mean);
             open.count -= count;
-            if let Some(loss) = loss {
+            if let Some(loss) = health.loss_cause(idempotent) {
                 left -= count;
                 used.lost.push(((Some(open.path.pod), loss), count, expected));
             }
@@ -94,14 +92,14 @@ impl ConnectionPool {
     ) {
         let fills = connect_odds.connection_stays_open_chance(backends);
         let mut tries = ConnectAttempts::default();
-        let mut open: u64 = self.open.iter().map(|open| open.count).sum();
+        let mut open: u64 = self.open_count();
         let alone = open == 0;
         let mut left = self.open_connections_in_bulk(requests, fills, &mut open, busy, draw, &mut tries);
         while left > 0 && busy.new_connection_fraction(open) > 0.0 {
             let (needs, fails) =
                 (busy.new_connection_fraction(open), busy.new_connection_fraction(open) * (1.0 - fills));
             let succeeds = needs * fills;
-            let before = failures_before_success(succeeds, left, draw);
+            let before = failures_before_success(succeeds, left, || draw.open_unit());
             tries.not_added_to_pool +=
                 draw.binomial(before, if succeeds < 1.0 { fails / (1.0 - succeeds) } else { 0.0 });
             left -= before;
@@ -115,10 +113,9 @@ impl ConnectionPool {
         let first = outcome.lost.len();
         assign_failure_causes(&tries, connect_odds, 1.0 - fills, draw, outcome);
         if !alone {
-            // `waits`: a black-holed connection attempt loses no request, which instead waits for an idle connection.
-            let waits = |(_, loss): LossRisk| loss == LossCause::BlackHole;
+            // A request whose new connection is black-holed is not lost. It waits for an open one to become idle.
             let tried = outcome.lost.split_off(first);
-            outcome.lost.extend(tried.into_iter().filter(|(risk, _, _)| !waits(*risk)));
+            outcome.lost.extend(tried.into_iter().filter(|((_, loss), ..)| *loss != LossCause::BlackHole));
         }
         outcome.expected_attempts = tries.expected_total;
         self.open_mru_connections(tries.added_to_pool, connect_odds, backends, draw);
@@ -165,7 +162,7 @@ impl ConnectionPool {
         let mut mixed: Vec<OpenConnectionGroup> = Vec::new();
         let mut left = count;
         while left > 0 {
-            let mut some = ConnectionPool::new(0);
+            let mut some = ConnectionPool::default();
             some.open_connections(portion.min(left), connect_odds, backends, draw);
             left -= portion.min(left);
             mixed.append(&mut some.open);
@@ -173,17 +170,16 @@ impl ConnectionPool {
         mixed.append(&mut self.open);
         let rest = mixed.split_off(mixed.len().min(MAX_MRU_ORDERED_POOL_ENTRIES));
         self.open = mixed;
-        for OpenConnectionGroup { path, count, is_half_open: orphan } in rest {
-            let place = self.open.iter().rposition(|open| (open.path, open.is_half_open) == (path, orphan));
-            match place {
-                Some(place) => self.open[place].count += count,
-                None => self.open.push(OpenConnectionGroup { path, count, is_half_open: orphan }),
+        for OpenConnectionGroup { path, count, is_half_open } in rest {
+            match self.open.iter_mut().rfind(|open| (open.path, open.is_half_open) == (path, is_half_open)) {
+                Some(open) => open.count += count,
+                None => self.open.push(OpenConnectionGroup { path, count, is_half_open }),
             }
         }
     }
     /// Closes connections that reached the idle timeout during an interval with `expected_requests` expected requests.
     fn close_idle_connections(&mut self, expected_requests: f64, busy: &BusyConnectionDistribution, draw: &mut Draw) {
-        let mut open: u64 = self.open.iter().map(|open| open.count).sum();
+        let mut open: u64 = self.open_count();
         if open < 2 || draw.unit() >= busy.send_time_as_idle_timeout_fraction(expected_requests) {
             return;
         }
@@ -207,20 +203,14 @@ impl ConnectionPool {
         others_hold_connections: bool,
         draw: &mut Draw,
     ) -> (CheckoutResult, f64) {
-        while let Some(open) = self.open.first_mut() {
-            let slot = open.health(backends);
-            let path = open.path;
-            open.count -= 1;
-            self.open.retain(|open| open.count > 0);
-            match slot {
-                ConnectionHealth::Live | ConnectionHealth::CloseAnnounced => {
-                    return (CheckoutResult::Acquired(path), 0.0);
-                }
-                ConnectionHealth::Unresponsive => {
-                    return (CheckoutResult::Failed((Some(path.pod), LossCause::BlackHole)), 1.0);
-                }
-                ConnectionHealth::Reset if idempotent => {}
-                ConnectionHealth::Reset => return (CheckoutResult::Failed((Some(path.pod), LossCause::Reset)), 1.0),
+        while let Some(health) = self.open.first().map(|open| open.health(backends))
+            && let Some(path) = self.pop_most_recent()
+        {
+            if health.answers_next_request() {
+                return (CheckoutResult::Acquired(path), 0.0);
+            }
+            if let Some(loss) = health.loss_cause(idempotent) {
+                return (CheckoutResult::Failed((Some(path.pod), loss)), 1.0);
             }
         }
         let waits = |(_, loss): LossRisk| others_hold_connections && loss == LossCause::BlackHole;
@@ -252,17 +242,4 @@ impl ConnectionPool {
         self.open.retain(|open| open.count > 0);
         Some(path)
     }
-}
-
-/// Samples the number of failures before the first success (probability `success_probability` each), capped at
-/// `max_failures`.
-fn failures_before_success(success_probability: f64, max_failures: u64, draw: &mut Draw) -> u64 {
-    if success_probability >= 1.0 {
-        return 0;
-    }
-    if success_probability <= 0.0 {
-        return max_failures;
-    }
-    let before = libm::log(draw.open_unit()) / libm::log1p(-success_probability);
-    if before < max_failures as f64 { before as u64 } else { max_failures }
 }

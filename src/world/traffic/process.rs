@@ -3,6 +3,7 @@
 use super::backends::{ProcessStage, ServingSpeed};
 use super::groups::ClientGroup;
 use super::in_flight_outcome::Interruption;
+use super::numeric::bisect;
 use super::service_time::ServiceTimes;
 use super::{Traffic, TrafficEvent};
 use crate::base::{IdSet, Name, Span};
@@ -104,7 +105,8 @@ impl Traffic {
         }
     }
 
-    pub(super) fn start_process(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    /// Starts the pod's process after its container has started.
+    pub fn container_started(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.backends.track_pod(pod, ctx);
         let process = &mut self.backends.pods[pod];
         process.bump_generation();
@@ -186,8 +188,8 @@ impl Traffic {
         }
     }
 
-    /// Delivers SIGTERM. The process handles it after its lameduck period and a sampled reaction time.
-    pub(super) fn deliver_sigterm(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    /// Sends SIGTERM to the pod's process, which handles it after its lameduck period and a sampled reaction time.
+    pub fn sigterm(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.backends.track_pod(pod, ctx);
         let process = self.backends.pods[pod];
         if process.stage == ProcessStage::None {
@@ -218,13 +220,8 @@ impl Traffic {
                 let is_last_used = |group: &ClientGroup| ctx.spec.groups[group.id].connections == Connections::LastUsed;
                 let last_used = self.sample_drain_time(pod, is_last_used, ctx).min(MRU_POOL_SHUTDOWN_WAIT);
                 let wait = self.sample_drain_time(pod, |group| !is_last_used(group), ctx).max(last_used);
-                self.transition_pod_process(
-                    pod,
-                    ProcessStage::Draining,
-                    Serving::Leaving,
-                    Some(Interruption::AnnounceClose),
-                    ctx,
-                );
+                let announce = Some(Interruption::AnnounceClose);
+                self.transition_pod_process(pod, ProcessStage::Draining, Serving::Leaving, announce, ctx);
                 ctx.after(wait, Event::Traffic(TrafficEvent::Closes { pod, process: process.generation() }));
             }
         }
@@ -264,11 +261,8 @@ impl Traffic {
         let passing: Vec<GroupId> = self.groups_by_target_app[app].iter().filter(passes).copied().collect();
         let last = passing.iter().map(|id| {
             let group = &self.groups[*id];
-            let mut draw = ctx.draw(
-                Purpose::InFlight,
-                ctx.store.pods().name(pod).with(group.name),
-                u64::from(process.generation()),
-            );
+            let name = ctx.store.pods().name(pod).with(group.name);
+            let mut draw = ctx.draw(Purpose::InFlight, name, u64::from(process.generation()));
             let time = group.first_serving_pod().map(|pod| {
                 group.end_to_end_times(pod, &self.backends, ctx).for_cpu_contention(self.backends.cpus_contended)
             });
@@ -295,7 +289,8 @@ impl Traffic {
         ctx.notify(Notice::ContainerExited(pod));
     }
 
-    pub(super) fn kill_process(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    /// Kills the pod's process and resets its connections.
+    pub fn sigkill(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.backends.track_pod(pod, ctx);
         let process = self.backends.pods[pod];
         if process.stage == ProcessStage::None {
@@ -305,10 +300,12 @@ impl Traffic {
         self.transition_pod_process(pod, ProcessStage::None, serving, Some(Interruption::ResetConnections), ctx);
     }
 
-    pub(super) fn set_sandbox_exists(&mut self, pod: PodId, exists: bool, ctx: &mut Ctx<'_>) {
+    /// Records that the pod's sandbox was created (`true`) or removed. Without a sandbox, packets to the pod are
+    /// dropped.
+    pub fn sandbox(&mut self, pod: PodId, there: bool, ctx: &mut Ctx<'_>) {
         self.backends.track_pod(pod, ctx);
         let process = self.backends.pods[pod];
-        match (exists, process.serving) {
+        match (there, process.serving) {
             (true, Serving::Silent) => self.transition_pod_process(pod, process.stage, Serving::Refusing, None, ctx),
             (true, Serving::Refusing | Serving::Open | Serving::Leaving | Serving::Closing) => {}
             (false, _) => {
@@ -318,7 +315,8 @@ impl Traffic {
         }
     }
 
-    pub(super) fn sync_node_power_and_link(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+    /// Applies a change in a node's power state or network link.
+    pub fn host_changed(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         self.backends.add_new_nodes(ctx);
         let (before, now) = (self.backends.host_state(node), ctx.net.host(node));
         if before == now {
@@ -338,13 +336,8 @@ impl Traffic {
                         group.interrupt_pod_requests(pod, Interruption::BlackHole, &self.backends, ledger, ctx);
                     }
                 }
-                group.interrupt_lb_target_requests(
-                    LbTarget::Node(node),
-                    Interruption::BlackHole,
-                    &self.backends,
-                    ledger,
-                    ctx,
-                );
+                let target = LbTarget::Node(node);
+                group.interrupt_lb_target_requests(target, Interruption::BlackHole, &self.backends, ledger, ctx);
                 if now.powered {
                     group.fail_requests_from_node(node, &self.backends, ledger, ctx);
                 }
@@ -399,13 +392,9 @@ impl Traffic {
         let bounds = held
             .iter()
             .map(|(_, rate)| ((requests / rate * 1e9) as u64).min(MAX_SHUTDOWN_ANNOUNCE_TIME.as_nanos() - 1));
-        let mut low = bounds.clone().min().filter(|low| !all_told(Span::nanos(*low))).map_or(0, |low| low + 1);
+        let low = bounds.clone().min().filter(|low| !all_told(Span::nanos(*low))).map_or(0, |low| low + 1);
         let high = bounds.max().map(|high| high + 1).filter(|high| all_told(Span::nanos(*high)));
-        let mut high = high.unwrap_or(MAX_SHUTDOWN_ANNOUNCE_TIME.as_nanos());
-        while low < high {
-            let middle = low + (high - low) / 2;
-            if all_told(Span::nanos(middle)) { high = middle } else { low = middle + 1 }
-        }
-        Span::nanos(low)
+        let high = high.unwrap_or(MAX_SHUTDOWN_ANNOUNCE_TIME.as_nanos());
+        Span::nanos(bisect(low, high, |nanos| !all_told(Span::nanos(nanos))))
     }
 }

@@ -12,7 +12,7 @@ use super::request_shares::RequestShare;
 use super::routing_tables::{EndpointView, RoutingTables};
 use super::time_at_risk::LossRisk;
 use crate::base::Span;
-use crate::world::ids::{AppId, PodId};
+use crate::world::ids::{AppId, GroupId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::fact::LossCause;
 use crate::world::spec::RouterSpec;
@@ -36,12 +36,11 @@ impl ProxyTier {
     pub(super) fn new(proxy_workload: AppId, backend_workload: AppId, timeout: Span, ctx: &Ctx<'_>) -> ProxyTier {
         let app = &ctx.spec.apps[proxy_workload];
         let delay = ctx.spec.timings.network.median();
-        let (reaches_after, router) = (delay * 2 + app.latency.median(), app.router);
         ProxyTier {
             backend_app: backend_workload,
-            delay_to_backend: reaches_after,
+            delay_to_backend: delay * 2 + app.latency.median(),
             outcomes_by_proxy_pod: Vec::new(),
-            router,
+            router: app.router,
             timeout,
         }
     }
@@ -56,7 +55,7 @@ impl ProxyTier {
     pub(super) fn refresh_connect_outcomes(
         &mut self,
         clients: &[Client],
-        group: crate::world::ids::GroupId,
+        group: GroupId,
         backends: &Backends,
         views: &mut RoutingTables,
         ctx: &Ctx<'_>,
@@ -76,7 +75,7 @@ impl ProxyTier {
     fn compute_connect_outcomes(
         &self,
         proxy_pod: PodId,
-        group: crate::world::ids::GroupId,
+        group: GroupId,
         backends: &Backends,
         views: &mut RoutingTables,
         ctx: &Ctx<'_>,
@@ -137,47 +136,21 @@ impl ProxyTier {
         stage: RequestStage,
         idempotent: bool,
     ) -> InFlightOutcome {
-        let tries = self.router.as_ref().is_some_and(|router| router.next_tries > 0);
-        let keeps = self.router.as_ref().is_some_and(|router| router.keeps);
+        use InFlightOutcome::{Lost, Resent, Unaffected};
+        use Interruption::{AnnounceClose, BlackHole, CloseAnnounced, CloseListener, ResetConnections};
+        use RequestStage::{InTransit, ListenBacklog, Processing};
+        let retries = self.router.as_ref().is_some_and(|router| router.next_tries > 0);
+        let keeps_alive = self.router.as_ref().is_some_and(|router| router.keeps);
         match (interruption, stage) {
-            (
-                Interruption::BlackHole,
-                RequestStage::InTransit | RequestStage::Processing | RequestStage::ListenBacklog(_),
-            ) => InFlightOutcome::Lost(LossCause::BlackHole),
-            (
-                Interruption::AnnounceClose,
-                RequestStage::InTransit | RequestStage::Processing | RequestStage::ListenBacklog(_),
-            ) => InFlightOutcome::Unaffected,
-            (Interruption::CloseListener | Interruption::CloseAnnounced, RequestStage::ListenBacklog(_)) if keeps => {
-                InFlightOutcome::Unaffected
+            (BlackHole, InTransit | Processing | ListenBacklog(_)) => Lost(LossCause::BlackHole),
+            (AnnounceClose, InTransit | Processing | ListenBacklog(_)) => Unaffected,
+            (CloseListener | CloseAnnounced, Processing) => Unaffected,
+            (CloseListener | CloseAnnounced, ListenBacklog(_)) if keeps_alive => Unaffected,
+            (ResetConnections | CloseListener | CloseAnnounced, InTransit) if !keeps_alive && retries => Resent,
+            (ResetConnections | CloseListener | CloseAnnounced, InTransit) if !keeps_alive => Lost(LossCause::Refused),
+            (ResetConnections | CloseListener | CloseAnnounced, InTransit | Processing | ListenBacklog(_)) => {
+                if retries && idempotent { Resent } else { Lost(LossCause::Reset) }
             }
-            (
-                Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAnnounced,
-                RequestStage::ListenBacklog(_),
-            ) if tries && idempotent => InFlightOutcome::Resent,
-            (
-                Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAnnounced,
-                RequestStage::ListenBacklog(_),
-            ) => InFlightOutcome::Lost(LossCause::Reset),
-            (Interruption::CloseListener | Interruption::CloseAnnounced, RequestStage::Processing) => {
-                InFlightOutcome::Unaffected
-            }
-            (Interruption::ResetConnections, RequestStage::Processing) if tries && idempotent => {
-                InFlightOutcome::Resent
-            }
-            (Interruption::ResetConnections, RequestStage::Processing) => InFlightOutcome::Lost(LossCause::Reset),
-            (
-                Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAnnounced,
-                RequestStage::InTransit,
-            ) if keeps && !(tries && idempotent) => InFlightOutcome::Lost(LossCause::Reset),
-            (
-                Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAnnounced,
-                RequestStage::InTransit,
-            ) if tries => InFlightOutcome::Resent,
-            (
-                Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAnnounced,
-                RequestStage::InTransit,
-            ) => InFlightOutcome::Lost(LossCause::Refused),
         }
     }
 }

@@ -95,17 +95,11 @@ impl SingleRequests {
     }
     pub(super) fn any_in_flight_at_pod(&self, pod: PodId) -> bool {
         let at = |call: &SingleRequest| match call.state {
-            SingleRequestState::Processing(on)
-            | SingleRequestState::Queued(on)
-            | SingleRequestState::Connecting(Some(on))
-                if on == pod =>
-            {
-                true
+            SingleRequestState::Processing(on) | SingleRequestState::Queued(on) => {
+                on == pod || call.proxy_pod == Some(pod)
             }
+            SingleRequestState::Connecting(on) => on == Some(pod) || call.proxy_pod == Some(pod),
             SingleRequestState::Failed => false,
-            SingleRequestState::Processing(_) | SingleRequestState::Queued(_) | SingleRequestState::Connecting(_) => {
-                call.proxy_pod == Some(pod)
-            }
         };
         self.slots.iter().any(|slab| slab.request.as_ref().is_some_and(at))
     }

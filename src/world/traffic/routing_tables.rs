@@ -101,13 +101,12 @@ pub(super) const NAT_COMMIT_DELAY: Dist = Dist::Uniform { low: Span::millis(4), 
 impl EndpointView {
     /// Builds the workload's endpoints as an ingress controller sees them at revision `at`. It uses only ready ones.
     fn for_ingress_controller(app: AppId, at: Revision, pods: &mut PodsByApp, ctx: &Ctx<'_>) -> EndpointView {
-        let (endpoints, weight) = (pods.endpoints(app, at, ctx), traffic_split(app, at, ctx));
         EndpointView {
-            endpoints,
+            endpoints: pods.endpoints(app, at, ctx),
             synced: at != Revision(0),
             falls_back_to_terminating: false,
             awaits_nat_commit: false,
-            traffic_split: weight,
+            traffic_split: traffic_split(app, at, ctx),
         }
     }
     /// Builds the workload's endpoints as a node's kube-proxy rules have them at store revision `at`.
@@ -297,13 +296,8 @@ impl RoutingTables {
     #[inline]
     fn fill_affected_client_groups(&self, node: NodeId, changes: &mut ProxyRuleChanges) {
         changes.groups.clear();
-        changes.groups.extend(
-            changes
-                .apps
-                .iter()
-                .filter_map(|app| self.tracked_proxy_rules(node, *app))
-                .flat_map(|kept| &kept.client_groups),
-        );
+        let rules = changes.apps.iter().filter_map(|app| self.tracked_proxy_rules(node, *app));
+        changes.groups.extend(rules.flat_map(|rules| &rules.client_groups));
         changes.groups.sort_unstable();
         changes.groups.dedup();
     }

@@ -1,5 +1,6 @@
 //! Service time distributions, and the number of requests in flight at a given time.
 
+use super::numeric::bisect;
 use crate::base::Span;
 use crate::engine::Dist;
 use crate::world::spec::AppSpec;
@@ -37,7 +38,7 @@ impl ServiceTime {
     }
     pub(super) fn max_time_in_flight(self) -> Span {
         let longest = longest_modeled_duration(self.dist).as_nanos().saturating_mul(self.slowdown_factor);
-        longest.saturating_add(self.initial_delay.as_nanos()).min(self.timeout.as_nanos()).into_span()
+        Span::nanos(longest.saturating_add(self.initial_delay.as_nanos())).min(self.timeout)
     }
     /// Returns a request's median time in flight. Used to compute the time at risk of losing requests.
     pub(super) fn median(self) -> Span {
@@ -55,22 +56,16 @@ impl ServiceTime {
     /// Returns the fraction of requests that take longer than `duration`, ignoring the timeout.
     fn fraction_longer_than(self, duration: Span) -> f64 {
         if duration < self.initial_delay {
-            1.0
-        } else {
-            probability_longer_than(
-                self.dist,
-                (duration - self.initial_delay).as_secs_f64() / self.slowdown_factor as f64,
-            )
+            return 1.0;
         }
+        probability_longer_than(self.dist, (duration - self.initial_delay).as_secs_f64() / self.slowdown_factor as f64)
     }
     /// Returns E(S - x)+ for service time S: the integral of P(S > u) for `u` from `threshold` to infinity, in seconds.
     fn expected_secs_beyond(self, threshold: Span) -> f64 {
         let scale = self.slowdown_factor as f64;
         let head = if threshold < self.initial_delay { (self.initial_delay - threshold).as_secs_f64() } else { 0.0 };
-        head + expected_secs_beyond(
-            self.dist,
-            (threshold.max(self.initial_delay) - self.initial_delay).as_secs_f64() / scale,
-        ) * scale
+        let service_threshold = (threshold.max(self.initial_delay) - self.initial_delay).as_secs_f64() / scale;
+        head + expected_secs_beyond(self.dist, service_threshold) * scale
     }
     /// Integrates the probability that a request is still in flight over ages `from` to `to`, in seconds. Only requests
     /// that finish within the timeout are considered.
@@ -92,21 +87,12 @@ impl ServiceTime {
         if open(Span::ZERO) <= wanted {
             return Span::ZERO;
         }
-        let (mut low, mut high) = (0, self.max_time_in_flight().as_nanos());
-        while low < high {
-            let middle = low + (high - low) / 2;
-            if open(Span::nanos(middle)) > wanted { low = middle + 1 } else { high = middle }
-        }
-        Span::nanos(low)
+        Span::nanos(bisect(0, self.max_time_in_flight().as_nanos(), |nanos| open(Span::nanos(nanos)) > wanted))
     }
     /// Returns the `q` quantile of the latency, capped at the client's timeout.
     pub(super) fn quantile(self, q: f64) -> Span {
-        let (mut low, mut high) = (0, self.max_time_in_flight().as_nanos());
-        while low < high {
-            let middle = low + (high - low) / 2;
-            if 1.0 - self.fraction_longer_than(Span::nanos(middle)) < q { low = middle + 1 } else { high = middle }
-        }
-        Span::nanos(low)
+        let is_too_low = |nanos| 1.0 - self.fraction_longer_than(Span::nanos(nanos)) < q;
+        Span::nanos(bisect(0, self.max_time_in_flight().as_nanos(), is_too_low))
     }
 }
 
@@ -140,15 +126,6 @@ impl ServiceTimes {
 /// Returns the workload's service time distribution with (`is_contended`) or without CPU contention.
 pub(super) fn service_time_dist(app: &AppSpec, is_contended: bool) -> Dist {
     app.latency_busy.filter(|_| is_contended).unwrap_or(app.latency)
-}
-
-trait IntoSpan {
-    fn into_span(self) -> Span;
-}
-impl IntoSpan for u64 {
-    fn into_span(self) -> Span {
-        Span::nanos(self)
-    }
 }
 
 pub(super) fn longest_modeled_duration(dist: Dist) -> Span {

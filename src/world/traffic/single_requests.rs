@@ -18,7 +18,7 @@ use super::request_table::{SingleRequest, SingleRequestState};
 use super::service_time::service_time_dist;
 use super::time_at_risk::LossRisk;
 use crate::base::{Ratio, Span};
-use crate::engine::Draw;
+use crate::engine::Generation;
 use crate::world::ids::{GroupId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
@@ -41,7 +41,7 @@ pub(super) type SingleRequestId = (GroupId, u32, u32);
 #[derive(Clone, Debug, Default)]
 pub(super) struct PodRequestQueue {
     pub(super) busy_workers: u32,
-    queue: VecDeque<SingleRequestId>,
+    pub(super) waiting: VecDeque<SingleRequestId>,
 }
 
 /// The request queues of all pods with a concurrency limit.
@@ -62,13 +62,8 @@ impl ClientGroup {
     }
     fn schedule_next_arrival(&mut self, ctx: &mut Ctx<'_>) {
         let mut draw = ctx.draw(Purpose::Arrivals, self.name, self.single_requests.sent + 1);
-        let arrivals = ctx.spec.groups[self.id].arrivals;
-        let next = self.arrival_process.next_arrival(
-            arrivals,
-            ctx.now,
-            self.single_requests.sent_since_rate_change,
-            &mut draw,
-        );
+        let (arrivals, sent) = (ctx.spec.groups[self.id].arrivals, self.single_requests.sent_since_rate_change);
+        let next = self.arrival_process.next_arrival(arrivals, ctx.now, sent, &mut draw);
         self.single_requests.arrival_scheduled = next.is_some();
         let generation = self.single_requests.arrival_timer.arm();
         if let Some(at) = next {
@@ -79,7 +74,7 @@ impl ClientGroup {
     /// Sends one client request and schedules the next one.
     pub(super) fn on_arrival(
         &mut self,
-        generation: crate::engine::Generation,
+        generation: Generation,
         backends: &Backends,
         queues: &mut PodQueues,
         ledger: &mut RequestTotals,
@@ -128,12 +123,10 @@ impl ClientGroup {
         let holds = last_used && self.single_requests.holds_connection(location);
         let (got, chance) = client.pool.send_one_request(&picks, backends, idempotent, holds, &mut draw);
         // An attempt misrouted by a stale conntrack entry adds no new entry: its source port already has one.
-        let is_hole = |pod: PodId| client.black_holed_pods.iter().any(|(hole, _)| *hole == pod);
-        if let (
-            CheckoutResult::Failed((Some(pod), LossCause::BlackHole)) | CheckoutResult::WaitsForIdle((Some(pod), _)),
-            Some(_),
-        ) = (got, location.node())
-            && is_hole(pod)
+        if let CheckoutResult::Failed((Some(pod), LossCause::BlackHole)) | CheckoutResult::WaitsForIdle((Some(pod), _)) =
+            got
+            && location.node().is_some()
+            && client.black_holed_pods.iter().any(|(black_holed, _)| *black_holed == pod)
         {
             client.stale_conntrack.record_attempt(pod, ctx.now, connects);
         }
@@ -211,18 +204,16 @@ impl ClientGroup {
             desk.busy_workers += 1;
             self.start_processing(pod, place, generation, backends, ctx);
         } else {
-            desk.queue.push_back((self.id, place, generation));
+            desk.waiting.push_back((self.id, place, generation));
         }
     }
     fn sample_service_time(&self, pod: PodId, request: SingleRequest, backends: &Backends, ctx: &Ctx<'_>) -> Span {
-        let mut draw: Draw =
-            ctx.draw(Purpose::ServiceTime, self.name.part(u64::from(request.retries_left)), request.sequence_number);
+        let name = self.name.part(u64::from(request.retries_left));
+        let mut draw = ctx.draw(Purpose::ServiceTime, name, request.sequence_number);
         let lasting =
             service_time_dist(&ctx.spec.apps[self.backend_workload()], backends.cpus_contended).sample(&mut draw);
-        let process = &backends.pods[pod];
-        lasting
-            * (u64::from(backends.serving_profile(pod).slowdown_factor)
-                * if process.is_at_full_speed() { 1 } else { 2 })
+        let warm_up_factor = if backends.pods[pod].is_at_full_speed() { 1 } else { 2 };
+        lasting * (u64::from(backends.serving_profile(pod).slowdown_factor) * warm_up_factor)
     }
     /// Starts processing a request on the pod. Returns `false` if the client is no longer waiting for it.
     pub(super) fn start_processing(
@@ -299,16 +290,10 @@ impl ClientGroup {
                 self.time_at_risk.add_period_at_risk(call.started_at, ctx.now);
                 let (group, lasting) = (self.id, ctx.now.since(call.started_at));
                 ctx.note(Fact::Exposed { group, pod: Some(pod), loss: LossCause::Overload, lasting });
-                if call.retries_left == 0 {
-                    ledger.expected_lost += 1.0;
-                }
-                self.on_attempt_failed((Some(pod), LossCause::Overload), call, ledger, ctx);
+                self.on_attempt_interrupted((Some(pod), LossCause::Overload), call, ledger, ctx);
             }
             SingleRequestState::Connecting(pod) => {
-                if call.retries_left == 0 {
-                    ledger.expected_lost += 1.0;
-                }
-                self.on_attempt_failed((pod, LossCause::BlackHole), call, ledger, ctx);
+                self.on_attempt_interrupted((pod, LossCause::BlackHole), call, ledger, ctx);
             }
             SingleRequestState::Processing(_) | SingleRequestState::Failed => {
                 ledger.in_flight -= 1;
@@ -330,6 +315,20 @@ impl ClientGroup {
         }
         let Some(call) = self.single_requests.take(slot_index, generation) else { return };
         self.attempt_request(call.sequence_number, call.retries_left, backends, queues, ledger, ctx);
+    }
+
+    /// Fails a request after it was sent. `attempt_request` has not added such a loss to the expected losses.
+    fn on_attempt_interrupted(
+        &mut self,
+        risk: LossRisk,
+        request: SingleRequest,
+        ledger: &mut RequestTotals,
+        ctx: &mut Ctx<'_>,
+    ) {
+        if request.retries_left == 0 {
+            ledger.expected_lost += 1.0;
+        }
+        self.on_attempt_failed(risk, request, ledger, ctx);
     }
 
     /// Handles a failed attempt: schedules a retry if one is allowed, and otherwise counts the request as lost.
@@ -436,28 +435,18 @@ impl ClientGroup {
                     ctx.after(Span::ZERO, Event::Traffic(again));
                 }
                 InFlightOutcome::Lost(loss) => {
-                    if call.retries_left == 0 {
-                        ledger.expected_lost += 1.0;
-                    }
-                    self.on_attempt_failed((pod, loss), call, ledger, ctx);
+                    self.on_attempt_interrupted((pod, loss), call, ledger, ctx);
                 }
             }
         }
     }
     /// Fails the in-flight requests of clients on a node that has lost its network link.
     pub(super) fn fail_single_requests_from(&mut self, node: NodeId, ledger: &mut RequestTotals, ctx: &mut Ctx<'_>) {
-        for call in self
-            .single_requests
-            .take_where(|call| call.location.node() == Some(node) && call.state != SingleRequestState::Failed)
-        {
-            if call.retries_left == 0 {
-                ledger.expected_lost += 1.0;
-            }
-            self.on_attempt_failed((None, LossCause::BlackHole), call, ledger, ctx);
+        let is_from_node =
+            |call: &SingleRequest| call.location.node() == Some(node) && call.state != SingleRequestState::Failed;
+        for call in self.single_requests.take_where(is_from_node) {
+            self.on_attempt_interrupted((None, LossCause::BlackHole), call, ledger, ctx);
         }
-    }
-    pub(super) fn pop_queued_request(queues: &mut PodQueues, pod: PodId) -> Option<SingleRequestId> {
-        queues.get_mut(&pod)?.queue.pop_front()
     }
 }
 

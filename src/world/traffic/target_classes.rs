@@ -150,17 +150,12 @@ impl BalancerTargets {
     pub(super) fn classify_node_target(&mut self, node: NodeId, forwarding: LbNodeForwarding, now: Time) {
         let known = self.lb_forwarding_classes().find(|(_, class)| class.forwarding == forwarding).map(|(id, _)| id);
         let id = known.unwrap_or_else(|| {
-            let (class, empty) = (
-                LbForwardingClass { forwarding, node_count: 0 },
-                self.classes.entries().find(|(_, it)| it.node_count == 0),
-            );
-            match empty.map(|(id, _)| id) {
-                Some(id) => {
-                    self.classes[id] = class;
-                    id
-                }
-                None => self.classes.push(class),
-            }
+            let class = LbForwardingClass { forwarding, node_count: 0 };
+            let Some(unused) = self.classes.ids().find(|id| self.classes[*id].node_count == 0) else {
+                return self.classes.push(class);
+            };
+            self.classes[unused] = class;
+            unused
         });
         self.move_to_forwarding_class(node, Some(id), now);
     }
@@ -204,11 +199,8 @@ mod tests {
         let (node, other) = (NodeId(0), NodeId(1));
         let to_pod = || LbNodeForwarding::ToPods(vec![(PodId(7), 1.0)]);
         let mut classes = BalancerTargets::new(Span::secs(1));
-        classes.splice_targets(
-            &TargetListChange { removed: 0..0, added_count: 2 },
-            &[LbTarget::Node(node), LbTarget::Node(other)],
-            at_ms(0),
-        );
+        let targets = [LbTarget::Node(node), LbTarget::Node(other)];
+        classes.splice_targets(&TargetListChange { removed: 0..0, added_count: 2 }, &targets, at_ms(0));
         classes.classify_node_target(node, to_pod(), at_ms(0));
         classes.classify_node_target(other, to_pod(), at_ms(0));
         assert_eq!(classes.lb_forwarding_classes().map(|(_, class)| class.node_count).collect::<Vec<_>>(), [2]);

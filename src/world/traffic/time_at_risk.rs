@@ -59,13 +59,11 @@ impl TimeAtRisk {
 
     /// Returns the total time at risk of losing requests up to `at`, including a period that has not ended.
     pub(super) fn total_duration(&self, at: Time) -> Span {
-        let past = |from: Time, to: Time| to.since(from);
-        if self.current_risks.is_empty() {
-            return self.past_periods.iter().map(|(from, to)| past(*from, *to)).sum();
+        let mut ended = self.clone();
+        if !self.current_risks.is_empty() {
+            ended.add_period_at_risk(self.at_risk_since, at);
         }
-        let mut with_now = self.clone();
-        with_now.add_period_at_risk(self.at_risk_since, at);
-        with_now.past_periods.iter().map(|(from, to)| past(*from, *to)).sum()
+        ended.past_periods.iter().map(|(from, to)| to.since(*from)).sum()
     }
 }
 

@@ -69,27 +69,18 @@ fn any_traffic_spec() -> impl Strategy<Value = Spec> {
 
 fn apply_cluster_action(harness: &mut Harness, now: u64, action: ClusterAction) {
     let node = |harness: &Harness, i: usize| if i == 3 { harness.client_node } else { harness.workers[i] };
+    let pods = harness.pods.clone();
     match action {
-        ClusterAction::Terminate(i) => {
-            let pod = harness.pods[i];
-            harness.call_traffic_at(now, |traffic, ctx| traffic.sigterm(pod, ctx));
+        ClusterAction::Terminate(i) => harness.call_traffic_at(now, |traffic, ctx| traffic.sigterm(pods[i], ctx)),
+        ClusterAction::Kill(i) => harness.call_traffic_at(now, |traffic, ctx| traffic.sigkill(pods[i], ctx)),
+        ClusterAction::SetSandbox(i, exists) => {
+            harness.call_traffic_at(now, |traffic, ctx| traffic.sandbox(pods[i], exists, ctx))
         }
-        ClusterAction::Kill(i) => {
-            let pod = harness.pods[i];
-            harness.call_traffic_at(now, |traffic, ctx| traffic.sigkill(pod, ctx));
-        }
-        ClusterAction::SetSandbox(i, there) => {
-            let pod = harness.pods[i];
-            harness.call_traffic_at(now, |traffic, ctx| traffic.sandbox(pod, there, ctx));
-        }
-        ClusterAction::Start(i) => {
-            let pod = harness.pods[i];
-            harness.call_traffic_at(now, |traffic, ctx| {
-                traffic.sigkill(pod, ctx);
-                traffic.sandbox(pod, true, ctx);
-                traffic.container_started(pod, ctx);
-            });
-        }
+        ClusterAction::Start(i) => harness.call_traffic_at(now, |traffic, ctx| {
+            traffic.sigkill(pods[i], ctx);
+            traffic.sandbox(pods[i], true, ctx);
+            traffic.container_started(pods[i], ctx);
+        }),
         ClusterAction::SetNetworkLink(i, on) => harness.set_network_link(node(harness, i), on, now),
         ClusterAction::SetPower(i, on) => harness.set_power(node(harness, i), on, now),
         ClusterAction::SetEndpoint(i, endpoint) => harness.set_endpoint(harness.pods[i], endpoint),

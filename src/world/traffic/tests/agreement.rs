@@ -1,11 +1,11 @@
 //! Checks that counting requests per time interval gives the same losses as simulating each request.
 
-use super::harness::{Harness, at_ms, set_on_sigterm, set_request_rate, spec_with_one_group, use_keep_alive};
+use super::harness::{Harness, at_ms, termination_spec, use_keep_alive};
 use crate::base::Span;
 use crate::engine::Dist;
 use crate::world::ids::AppId;
 use crate::world::messages::fact::LossCause;
-use crate::world::spec::{Arrivals, Connections, OnSigterm, RequestModel, Spec};
+use crate::world::spec::{Arrivals, ClientGroupSpec, Connections, OnSigterm, RequestModel, Spec};
 
 const SEEDS_PER_TRAFFIC_MODE: u32 = 300;
 
@@ -27,25 +27,20 @@ fn request_count_moments(spec: &Spec, seeds: std::ops::Range<u32>) -> [(f64, f64
     sums.map(|(sum, squares)| (sum / count, (squares - sum * sum / count) / (count - 1.0)))
 }
 
-fn assert_modes_match_mean_and_variance(change: impl Fn(&mut Spec, &mut crate::world::spec::ClientGroupSpec)) {
+fn assert_modes_match_mean_and_variance(change: impl Fn(&mut Spec, &mut ClientGroupSpec)) {
     assert_simulation_modes_agree(true, change);
 }
 
 /// Asserts that counting requests per interval and simulating each one give the same mean request counts. Variances are
 /// not compared, because per-interval counting overstates them in these cases. It treats evenly spaced send times as
 /// independent, and it ignores that a busy pooled connection carries one request at a time.
-fn assert_sim_modes_match_in_mean(change: impl Fn(&mut Spec, &mut crate::world::spec::ClientGroupSpec)) {
+fn assert_sim_modes_match_in_mean(change: impl Fn(&mut Spec, &mut ClientGroupSpec)) {
     assert_simulation_modes_agree(false, change);
 }
 
-fn assert_simulation_modes_agree(
-    compare_variances: bool,
-    change: impl Fn(&mut Spec, &mut crate::world::spec::ClientGroupSpec),
-) {
+fn assert_simulation_modes_agree(compare_variances: bool, change: impl Fn(&mut Spec, &mut ClientGroupSpec)) {
     let spec = |settling| {
-        spec_with_one_group(|spec, group| {
-            set_on_sigterm(spec, OnSigterm::Exit);
-            set_request_rate(group, 400);
+        termination_spec(OnSigterm::Exit, 400, |spec, group| {
             group.settling = settling;
             change(spec, group);
         })

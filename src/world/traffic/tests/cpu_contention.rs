@@ -1,12 +1,13 @@
 //! Tests of hosts that share CPUs: how container runtime activity affects requests.
 
-use super::harness::{Harness, at_ms, set_on_sigterm, set_request_rate, spec_with_one_group};
+use super::harness::{Harness, at_ms, set_on_sigterm, termination_spec};
 use crate::base::Span;
 use crate::engine::Dist;
 use crate::world::ids::AppId;
 use crate::world::messages::fact::LossCause;
 use crate::world::spec::{Arrivals, ClientGroupSpec, Connections, OnSigterm, Spec};
 use crate::world::store::Endpoint;
+use crate::world::tables::serving::Serving;
 use crate::world::testkit::fixed_ms;
 
 const RUNS_PER_ESTIMATE: u64 = 400;
@@ -14,12 +15,10 @@ const RUNS_PER_ESTIMATE: u64 = 400;
 /// Builds a spec with 200 evenly spaced requests per second that take 5 ms each, or `contended_latency` under CPU
 /// contention.
 fn cpu_contention_spec(contended_latency: Option<Dist>, change: impl FnOnce(&mut Spec, &mut ClientGroupSpec)) -> Spec {
-    spec_with_one_group(|spec, group| {
-        set_on_sigterm(spec, OnSigterm::Exit);
+    termination_spec(OnSigterm::Exit, 200, |spec, group| {
         let app = &mut spec.apps[AppId(0)];
         (app.latency, app.latency_busy, app.reaction) = (fixed_ms(5), contended_latency, fixed_ms(0));
         (group.arrivals, group.idempotent) = (Arrivals::Constant, false);
-        set_request_rate(group, 200);
         change(spec, group);
     })
 }
@@ -101,9 +100,7 @@ fn a_graceful_exit_waits_for_the_slow_requests() {
         let pod = scene.pods[0];
         scene.set_endpoint(pod, Endpoint::Absent);
         scene.call_traffic_at(10_000, |traffic, ctx| traffic.sigterm(pod, ctx));
-        while scene.traffic.serving(pod) == crate::world::tables::serving::Serving::Closing
-            || scene.events_processed == 0
-        {
+        while scene.traffic.serving(pod) == Serving::Closing || scene.events_processed == 0 {
             let next = scene.fake.now + Span::millis(1);
             scene.run_until(next.nanos() / 1_000_000);
         }

@@ -32,6 +32,19 @@ pub(super) fn spec_with_one_group(change: impl FnOnce(&mut Spec, &mut ClientGrou
     spec
 }
 
+/// Returns a test spec whose pods react to SIGTERM with `on_sigterm` and get `per_sec` requests per second in total.
+pub(super) fn termination_spec(
+    on_sigterm: OnSigterm,
+    per_sec: u64,
+    change: impl FnOnce(&mut Spec, &mut ClientGroupSpec),
+) -> Spec {
+    spec_with_one_group(|spec, group| {
+        set_on_sigterm(spec, on_sigterm);
+        set_request_rate(group, per_sec);
+        change(spec, group);
+    })
+}
+
 pub(super) fn use_keep_alive(group: &mut ClientGroupSpec, idempotent: bool) {
     group.connections = Connections::KeptAlive { pool: 20 };
     group.idempotent = idempotent;
@@ -54,10 +67,7 @@ impl Harness {
     pub(super) fn new(spec: Spec, seed: u64, replicas: usize) -> Harness {
         let mut fake = FakeCluster::new(spec, seed);
         let mut nodes: Vec<NodeId> = (0..=replicas).map(|_| add_node(&mut fake)).collect();
-        let mut pods = Vec::new();
-        for node in &nodes[..replicas] {
-            pods.push(add_pod(&mut fake, SetId(0), *node));
-        }
+        let pods: Vec<PodId> = nodes[..replicas].iter().map(|node| add_pod(&mut fake, SetId(0), *node)).collect();
         let ready = pods.iter().map(|pod| (*pod, Endpoint::Ready)).collect();
         apply_to_store(&mut fake, &Change::Endpoints { app: AppId(0), pods: ready });
         for node in nodes.clone() {
@@ -65,15 +75,14 @@ impl Harness {
         }
         let traffic = Traffic::begin(&mut fake.ctx());
         let client = nodes.pop().expect("the client's node is the last");
-        let (facts, notices) = (Vec::new(), Vec::new());
         let mut scene = Harness {
             fake,
             traffic,
             pods,
             workers: nodes,
             client_node: client,
-            trace_events: facts,
-            notices,
+            trace_events: Vec::new(),
+            notices: Vec::new(),
             events_processed: 0,
         };
         let workers = scene.workers.clone();

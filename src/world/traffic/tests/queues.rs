@@ -1,6 +1,6 @@
 //! Tests of request queues and retries.
 
-use super::harness::{Harness, set_on_sigterm, set_request_rate, spec_with_one_group};
+use super::harness::{Harness, set_request_rate, spec_with_one_group, termination_spec};
 use crate::base::{Ratio, Span};
 use crate::world::ids::AppId;
 use crate::world::messages::fact::LossCause;
@@ -32,10 +32,8 @@ fn an_overloaded_workload_times_out_almost_every_request() {
 fn a_retry_reaches_a_healthy_pod_three_times_in_four() {
     for settling in [RequestModel::Interval, RequestModel::PerRequest] {
         let lost = |retries| {
-            let spec = spec_with_one_group(|spec, group| {
-                set_on_sigterm(spec, OnSigterm::Exit);
-                set_request_rate(group, 2_000);
-                (group.settling, group.retries, group.retry_backoff) = (settling, retries, Span::millis(10));
+            let spec = termination_spec(OnSigterm::Exit, 2_000, |_, group| {
+                (group.settling, group.retries, group.retry_backoff) = (settling, retries, Span::millis(10))
             });
             let mut scene = Harness::new(spec, 4, 4);
             scene.delete_first_pod(200);
@@ -52,10 +50,8 @@ fn a_retry_reaches_a_healthy_pod_three_times_in_four() {
 
 #[test]
 fn a_retry_budget_bounds_the_retries() {
-    let spec = spec_with_one_group(|spec, group| {
-        set_on_sigterm(spec, OnSigterm::Exit);
-        set_request_rate(group, 1_000);
-        (group.retries, group.retry_budget) = (3, Some(Ratio::from_ppm(1_000)));
+    let spec = termination_spec(OnSigterm::Exit, 1_000, |_, group| {
+        (group.retries, group.retry_budget) = (3, Some(Ratio::from_ppm(1_000)))
     });
     let mut scene = Harness::new(spec, 4, 4);
     scene.delete_first_pod(200);

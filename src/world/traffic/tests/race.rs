@@ -1,6 +1,6 @@
 //! Checks the race between a listener closing and its endpoint's removal against a closed-form result.
 
-use super::harness::{Harness, set_on_sigterm, set_request_rate, spec_with_one_group};
+use super::harness::{Harness, termination_spec};
 use crate::base::{Name, Span};
 use crate::engine::{Dist, Draws, normal_quantile};
 use crate::world::ids::AppId;
@@ -14,12 +14,10 @@ const MEAN_ENDPOINT_REMOVAL_DELAY: Span = Span::millis(15_000);
 /// Returns the mean number of refused requests and the half-width of its 99.99% confidence interval. In each trial,
 /// with its own seed, the pod's exit and the rule update follow SIGTERM after independent exponential delays.
 fn simulated_refused_requests(trials: u64) -> (f64, f64) {
-    let spec = spec_with_one_group(|spec, group| {
-        set_on_sigterm(spec, OnSigterm::Exit);
+    let spec = termination_spec(OnSigterm::Exit, 2, |spec, _| {
         let app = &mut spec.apps[AppId(0)];
         (app.reaction, app.latency) =
             (Dist::Exponential { base: Span::ZERO, mean: MEAN_LISTENER_CLOSE_DELAY }, Dist::Fixed(Span::ZERO));
-        set_request_rate(group, 2);
     });
     let removal = Dist::Exponential { base: Span::ZERO, mean: MEAN_ENDPOINT_REMOVAL_DELAY };
     let (mut sum, mut squares) = (0.0, 0.0);
@@ -53,28 +51,15 @@ fn expected_refused_requests() -> f64 {
 
 #[test]
 fn refusals_before_endpoint_removal_match_the_closed_form() {
-    let (mean, half) = simulated_refused_requests(40_000);
-    assert!(
-        (mean - expected_refused_requests()).abs() < half,
-        "{} instead of {mean} +- {half}",
-        expected_refused_requests()
-    );
-    assert!(half < 0.04 * expected_refused_requests(), "{half} is too wide");
+    let (expected, (mean, half)) = (expected_refused_requests(), simulated_refused_requests(40_000));
+    assert!((mean - expected).abs() < half, "{expected} instead of {mean} +- {half}");
+    assert!(half < 0.04 * expected, "{half} is too wide");
 }
 
 #[test]
 #[ignore = "takes minutes: .ci/soak closed-forms"]
 fn refusals_over_a_million_trials_match_the_closed_form() {
-    let (mean, half) = simulated_refused_requests(1_000_000);
-    println!(
-        "refused requests: {:.4}, simulated {:.4} to {:.4}",
-        expected_refused_requests(),
-        mean - half,
-        mean + half
-    );
-    assert!(
-        (mean - expected_refused_requests()).abs() < half,
-        "{} instead of {mean} +- {half}",
-        expected_refused_requests()
-    );
+    let (expected, (mean, half)) = (expected_refused_requests(), simulated_refused_requests(1_000_000));
+    println!("refused requests: {expected:.4}, simulated {:.4} to {:.4}", mean - half, mean + half);
+    assert!((mean - expected).abs() < half, "{expected} instead of {mean} +- {half}");
 }

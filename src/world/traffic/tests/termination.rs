@@ -1,29 +1,33 @@
 //! Tests of the race between a pod stopping and its removal from the kube-proxy rules.
 
-use super::harness::{Harness, set_on_sigterm, set_request_rate, spec_with_one_group, use_keep_alive};
+use super::harness::{Harness, set_on_sigterm, spec_with_one_group, termination_spec, use_keep_alive};
 use crate::base::Span;
 use crate::world::messages::effects::Notice;
 use crate::world::messages::fact::{Fact, LossCause};
-use crate::world::spec::{Connections, OnSigterm, RequestModel};
+use crate::world::spec::{Connections, OnSigterm, RequestModel, Spec};
 use crate::world::store::Endpoint;
+use crate::world::traffic::RequestTotals;
 
-fn run_pod_deletion(
-    spec: crate::world::spec::Spec,
-    seed: u64,
-    rule_update_lag_ms: u64,
-) -> (crate::world::traffic::RequestTotals, Harness) {
+fn run_pod_deletion(spec: Spec, seed: u64, rule_update_lag_ms: u64) -> RequestTotals {
     let mut scene = Harness::new(spec, seed, 4);
     scene.delete_first_pod(rule_update_lag_ms);
-    let ledger = scene.finish_run_at(60_000);
-    (ledger, scene)
+    scene.finish_run_at(60_000)
+}
+
+/// Runs a pod that closes its idle keep-alive connections 5 s after kube-proxy has removed its endpoint.
+fn run_idle_close_race(idempotent: bool, seed: u64) -> RequestTotals {
+    let spec = termination_spec(OnSigterm::CloseIdle, 100_000, |_, group| use_keep_alive(group, idempotent));
+    let mut scene = Harness::new(spec, seed, 4);
+    let pod = scene.pods[0];
+    scene.set_endpoint(pod, Endpoint::Absent);
+    scene.sync_client_rules(10_000);
+    scene.call_traffic_at(15_000, |traffic, ctx| traffic.sigterm(pod, ctx));
+    scene.finish_run_at(20_000)
 }
 
 #[test]
 fn an_exit_without_pre_stop_causes_refusals_resets_and_black_holes() {
-    let spec = spec_with_one_group(|spec, group| {
-        set_on_sigterm(spec, OnSigterm::Exit);
-        set_request_rate(group, 400);
-    });
+    let spec = termination_spec(OnSigterm::Exit, 400, |_, _| {});
     let mut lost = [0; 4];
     const SIMULATION_RUNS: u64 = 100;
     for seed in 0..SIMULATION_RUNS {
@@ -52,11 +56,8 @@ fn an_exit_without_pre_stop_causes_refusals_resets_and_black_holes() {
 #[test]
 fn losses_grow_with_the_request_rate_and_the_endpoint_removal_lag() {
     let lost = |per_sec, lag| {
-        let spec = spec_with_one_group(|spec, group| {
-            set_on_sigterm(spec, OnSigterm::Exit);
-            set_request_rate(group, per_sec);
-        });
-        run_pod_deletion(spec, 3, lag).0.expected_lost
+        let spec = termination_spec(OnSigterm::Exit, per_sec, |_, _| {});
+        run_pod_deletion(spec, 3, lag).expected_lost
     };
     assert!((lost(2_000, 105) / lost(1_000, 105) - 2.0).abs() < 1e-6);
     assert!((lost(1_000, 205) / lost(1_000, 105) - 205.5 / 105.5).abs() < 1e-6);
@@ -86,42 +87,17 @@ fn a_drain_after_endpoint_removal_puts_no_request_at_risk() {
 
 #[test]
 fn idempotent_keep_alive_requests_survive_the_idle_close_race() {
-    let spec = spec_with_one_group(|spec, group| {
-        set_on_sigterm(spec, OnSigterm::CloseIdle);
-        use_keep_alive(group, true);
-        set_request_rate(group, 100_000);
-    });
-    let mut scene = Harness::new(spec, 7, 4);
-    let pod = scene.pods[0];
-    scene.set_endpoint(pod, Endpoint::Absent);
-    scene.sync_client_rules(10_000);
-    scene.call_traffic_at(15_000, |traffic, ctx| traffic.sigterm(pod, ctx));
-    let ledger = scene.finish_run_at(20_000);
+    let ledger = run_idle_close_race(true, 7);
     assert_eq!((ledger.lost_in_all(), ledger.exposed), (0, Span::ZERO));
     assert_eq!(ledger.sent, ledger.attempts);
 }
 
 #[test]
 fn non_idempotent_requests_lose_the_idle_close_race_for_one_network_delay() {
-    let spec = |per_sec| {
-        spec_with_one_group(|spec, group| {
-            set_on_sigterm(spec, OnSigterm::CloseIdle);
-            use_keep_alive(group, false);
-            set_request_rate(group, per_sec);
-        })
-    };
-    let run = |per_sec, seed| {
-        let mut scene = Harness::new(spec(per_sec), seed, 4);
-        let pod = scene.pods[0];
-        scene.set_endpoint(pod, Endpoint::Absent);
-        scene.sync_client_rules(10_000);
-        scene.call_traffic_at(15_000, |traffic, ctx| traffic.sigterm(pod, ctx));
-        scene.finish_run_at(20_000)
-    };
     let mut lost = 0;
     let mut expected = 0.0;
     for seed in 0..40 {
-        let ledger = run(100_000, seed);
+        let ledger = run_idle_close_race(false, seed);
         assert_eq!(ledger.lost_in_all(), ledger.lost_by(LossCause::Reset));
         // Requests can be lost for one network delay (500 µs), or not at all if no connection went to the pod.
         assert!(ledger.exposed == Span::micros(500) || ledger.exposed.is_zero());
@@ -136,9 +112,7 @@ fn non_idempotent_requests_lose_the_idle_close_race_for_one_network_delay() {
 #[test]
 fn expected_losses_equal_the_mean_over_seeds() {
     for keeps in [false, true] {
-        let spec = spec_with_one_group(|spec, group| {
-            set_on_sigterm(spec, OnSigterm::Exit);
-            set_request_rate(group, 300);
+        let spec = termination_spec(OnSigterm::Exit, 300, |_, group| {
             if keeps {
                 use_keep_alive(group, false);
             }
@@ -146,7 +120,7 @@ fn expected_losses_equal_the_mean_over_seeds() {
         let (mut lost, mut squares, mut expected) = (0.0, 0.0, 0.0);
         const SIMULATION_RUNS: u32 = 400;
         for seed in 0..SIMULATION_RUNS {
-            let ledger = run_pod_deletion(spec.clone(), u64::from(seed), 700).0;
+            let ledger = run_pod_deletion(spec.clone(), u64::from(seed), 700);
             let off = ledger.lost_in_all() as f64 - ledger.expected_lost;
             lost += off;
             squares += off * off;
@@ -160,23 +134,13 @@ fn expected_losses_equal_the_mean_over_seeds() {
 
 #[test]
 fn time_at_risk_does_not_depend_on_the_request_rate() {
-    let exposed = |per_sec| {
-        let spec = spec_with_one_group(|spec, group| {
-            set_on_sigterm(spec, OnSigterm::Exit);
-            set_request_rate(group, per_sec);
-        });
-        run_pod_deletion(spec, 3, 150).0.exposed
-    };
+    let exposed_with_lag =
+        |per_sec, lag| run_pod_deletion(termination_spec(OnSigterm::Exit, per_sec, |_, _| {}), 3, lag).exposed;
+    let exposed = |per_sec| exposed_with_lag(per_sec, 150);
     // Requests are at risk from 5.5 ms before the pod's exit until the kube-proxy rules are updated at 150 ms.
     assert_eq!(exposed(1), Span::micros(150_500));
     assert_eq!(exposed(1_000_000), exposed(1));
-    let holed = |per_sec| {
-        let spec = spec_with_one_group(|spec, group| {
-            set_on_sigterm(spec, OnSigterm::Exit);
-            set_request_rate(group, per_sec);
-        });
-        run_pod_deletion(spec, 3, 1_000).0.exposed
-    };
+    let holed = |per_sec| exposed_with_lag(per_sec, 1_000);
     // Stale conntrack entries are hit only if the client cycles through all source ports before they expire.
     assert!(holed(1) < Span::secs(2) && holed(1_000_000) > Span::secs(40), "{} {}", holed(1), holed(1_000_000));
 }
@@ -184,10 +148,7 @@ fn time_at_risk_does_not_depend_on_the_request_rate() {
 #[test]
 fn a_graceful_exit_takes_longer_with_more_requests_in_flight() {
     let exit = |per_sec| {
-        let spec = spec_with_one_group(|spec, group| {
-            set_on_sigterm(spec, OnSigterm::CloseIdle);
-            set_request_rate(group, per_sec);
-        });
+        let spec = termination_spec(OnSigterm::CloseIdle, per_sec, |_, _| {});
         let mut scene = Harness::new(spec, 3, 1);
         let pod = scene.pods[0];
         scene.call_traffic_at(10_000, |traffic, ctx| traffic.sigterm(pod, ctx));
@@ -205,11 +166,7 @@ fn a_graceful_exit_takes_longer_with_more_requests_in_flight() {
 #[test]
 fn connections_between_the_filter_and_nat_commits_are_black_holed() {
     for settling in [RequestModel::Interval, RequestModel::PerRequest] {
-        let spec = spec_with_one_group(|spec, group| {
-            set_on_sigterm(spec, OnSigterm::Exit);
-            set_request_rate(group, 10_000);
-            group.settling = settling;
-        });
+        let spec = termination_spec(OnSigterm::Exit, 10_000, |_, group| group.settling = settling);
         let mut scene = Harness::new(spec, 1, 1);
         let pod = scene.pods[0];
         scene.set_endpoint(pod, Endpoint::Absent);
