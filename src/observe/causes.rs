@@ -73,8 +73,8 @@ fn event_subject(fact: &Fact) -> EventSubject {
         Fact::ClientServed { client, .. } => match client {
             ClientKind::Kubelet(node) | ClientKind::Proxy(node) => EventSubject::Node(node),
             ClientKind::Router(pod, _) => EventSubject::Pod(pod),
-            // Leader-elected components and upgrade tools lose API access when etcd or the API fails, regardless of
-            // which node they run on.
+            // Leader-elected components and upgrade tools lose API access through etcd or API server failures, so their
+            // own node is not the subject.
             ClientKind::Elected(..) | ClientKind::Operator(_) => EventSubject::ControlPlane,
         },
         // A leadership change is caused by another instance failing, so it concerns the whole control plane.
@@ -87,7 +87,7 @@ fn event_subject(fact: &Fact) -> EventSubject {
         Fact::LaunchRefused { .. } | Fact::WebhookFailed { .. } => EventSubject::Fault,
         Fact::RequestsLost { .. } | Fact::Exposed { .. } => EventSubject::ClientRequests,
         Fact::ExposureBegan { .. } | Fact::ExposureEnded { .. } => EventSubject::ClientRequests,
-        // A cordon is already reported by the upgrade step that performs it.
+        // A cordon is left out of causal chains, because they already list the upgrade step that performs it.
         Fact::StepEnded { .. } | Fact::PlanEnded { .. } | Fact::NodeCordoned { .. } => EventSubject::NoEffect,
     }
 }
@@ -129,7 +129,7 @@ struct CausalChainSubjects {
 }
 
 impl CausalChainSubjects {
-    /// Returns the initial subjects of a causal chain that ends with `fact`.
+    /// Returns the pod, node or workload whose history can explain the trace event `fact`.
     fn from_event(fact: &Fact, trace: &Trace) -> CausalChainSubjects {
         let mut subjects = CausalChainSubjects {
             request_path: backend_and_entry_workloads(fact, &trace.names),
@@ -146,7 +146,7 @@ impl CausalChainSubjects {
             )) => {
                 subjects.narrow_to(EventSubject::Pod(pod), trace);
             }
-            // If there are too few endpoints, the cause lies with the missing pods and not with this pod.
+            // For the other causes of loss, such as missing endpoints, the pod named in the event is not at fault.
             Some((_, _)) => {}
             None => subjects.narrow_to(event_subject(fact), trace),
         }
@@ -206,7 +206,7 @@ impl CausalChainSubjects {
         self.node.is_some_and(same_place) || master.is_some() && self.control_plane_node == master
     }
 
-    /// Narrows the objects that this causal chain is about to those of a newly found cause.
+    /// Makes the causal chain follow the pod, node or workload that a newly found cause is about.
     fn narrow_to(&mut self, subject: EventSubject, trace: &Trace) {
         match subject {
             EventSubject::Pod(pod) => {
@@ -260,23 +260,24 @@ fn pod_and_loss_cause(fact: &Fact) -> Option<(Option<PodId>, LossCause)> {
 
 /// Returns the indices in `trace.records` of the causal chain that ends at index `last`, in order and including `last`.
 pub fn causal_chain_indices(trace: &Trace, last: usize) -> Vec<usize> {
-    // Lost requests are counted and reported later, during an unrelated event. So search for their causes from the
-    // event at which the risk began.
-    let began = request_risk_start_index(trace, last).unwrap_or(last);
-    let mut places = cause_indices(trace, began);
+    // Lost requests are reported late, during an unrelated simulation event. So search for causes from the trace event
+    // at which requests first could be lost in that way.
+    let search_from = request_risk_start_index(trace, last).unwrap_or(last);
+    let mut indices = cause_indices(trace, search_from);
     if let Some(pod) = CausalChainSubjects::from_event(&trace.records[last].fact, trace).pod {
-        let first = places.first().copied().unwrap_or(began);
-        places
-            .extend((first..last).filter(|place| event_subject(&trace.records[*place].fact) == EventSubject::Pod(pod)));
+        let earliest = indices.first().copied().unwrap_or(search_from);
+        indices.extend(
+            (earliest..last).filter(|index| event_subject(&trace.records[*index].fact) == EventSubject::Pod(pod)),
+        );
     }
-    // If the chain starts with a client losing API access, its own node is not the cause. Look in the control plane.
-    let first = places.first().copied().unwrap_or(last);
-    if is_api_access_lost(trace, first) {
+    // If the earliest cause is a component losing API access, continue the search among etcd and API server events.
+    let earliest = indices.first().copied().unwrap_or(last);
+    if is_api_access_lost(trace, earliest) {
         let control_plane = CausalChainSubjects { is_about_control_plane: true, ..CausalChainSubjects::default() };
-        places.extend(collect_cause_indices(control_plane, trace, first));
+        indices.extend(collect_cause_indices(control_plane, trace, earliest));
     }
-    places.remove(&last);
-    let mut chain = [last].into_iter().chain(places.into_iter().rev()).collect_vec();
+    indices.remove(&last);
+    let mut chain = [last].into_iter().chain(indices.into_iter().rev()).collect_vec();
     // Clients that lose API access at the same time do not cause each other, so keep only one such event.
     chain.dedup_by(|earlier, later| {
         is_api_access_lost(trace, *earlier)
@@ -309,14 +310,14 @@ fn cause_indices(trace: &Trace, effect_index: usize) -> BTreeSet<usize> {
         return endpoint_removal_causes(trace, effect_index);
     }
     let subjects = CausalChainSubjects::from_event(fact, trace);
-    let places = collect_cause_indices(subjects, trace, effect_index);
-    // Nothing happened to the pod itself, so either the path to the pod failed or the workload's other pods are gone.
-    if places.is_empty() && pod_and_loss_cause(fact).is_some() {
+    let indices = collect_cause_indices(subjects, trace, effect_index);
+    // No cause concerns the pod itself. Search the other pods and nodes on the request path, then endpoint removals.
+    if indices.is_empty() && pod_and_loss_cause(fact).is_some() {
         let whole_path = CausalChainSubjects { request_path: subjects.request_path, ..CausalChainSubjects::default() };
-        let places = collect_cause_indices(whole_path, trace, effect_index);
-        return if places.is_empty() { endpoint_removal_causes(trace, effect_index) } else { places };
+        let indices = collect_cause_indices(whole_path, trace, effect_index);
+        return if indices.is_empty() { endpoint_removal_causes(trace, effect_index) } else { indices };
     }
-    places
+    indices
 }
 
 /// Returns the causal chain of the workload's most recent endpoint removal, to explain why too few pods remained.
@@ -338,19 +339,18 @@ fn endpoint_removal_causes(trace: &Trace, effect_index: usize) -> BTreeSet<usize
     collect_cause_indices(subjects, trace, removal).into_iter().chain([removal]).collect_set()
 }
 
-/// Walks back from the event at `effect_index` and returns the indices of the events relevant to `subjects`, up to a
-/// root cause.
+/// Walks back through the trace from the event at `effect_index` to an upgrade step or fault. Returns the indices of
+/// the events on the way that concern the pod, node or workload in `subjects`.
 fn collect_cause_indices(mut subjects: CausalChainSubjects, trace: &Trace, effect_index: usize) -> BTreeSet<usize> {
-    let (mut places, mut below) = (BTreeSet::new(), effect_index);
+    let (mut indices, mut below) = (BTreeSet::new(), effect_index);
     let mut event = Some(trace.records[effect_index].event);
-    // The upgrade step of a whole node group or the cluster, if the search for causes reaches one. It is only a
-    // fallback: a later step of the affected node is preferred.
-    let mut general = None;
-    while let Some(at) = event.filter(|_| general.is_none()) {
-        let told = trace.facts_of(at).map(|(place, _)| place).filter(|place| *place < below).collect_vec();
+    // The index of an upgrade step for a whole node group or cluster. Used only if the node has no later step.
+    let mut group_step = None;
+    while let Some(at) = event.filter(|_| group_step.is_none()) {
+        let emitted = trace.facts_of(at).map(|(index, _)| index).filter(|index| *index < below).collect_vec();
         event = trace.parent(at);
-        for place in told.into_iter().rev() {
-            let fact = &trace.records[place].fact;
+        for index in emitted.into_iter().rev() {
+            let fact = &trace.records[index].fact;
             let waits = matches!(fact, Fact::StepBegan { phase, .. } if !phase_changes_cluster(*phase));
             if waits || !subjects.is_relevant(event_subject(fact), trace) {
                 continue;
@@ -359,30 +359,31 @@ fn collect_cause_indices(mut subjects: CausalChainSubjects, trace: &Trace, effec
                 fact,
                 Fact::StepBegan { unit: UpgradeUnit::Pool(_) | UpgradeUnit::Masters | UpgradeUnit::Cluster, .. }
             ) {
-                general = Some(place);
+                group_step = Some(index);
                 break;
             }
-            places.insert(place);
+            indices.insert(index);
             if is_root_cause(fact) {
-                return places;
+                return indices;
             }
             subjects.narrow_to(event_subject(fact), trace);
             match *fact {
-                // A pod is created to replace another or to scale up, so continue with the whole workload.
+                // A pod is created to replace another or to scale up, so look for earlier causes among all its
+                // workload's pods.
                 Fact::PodCreated { pod } => {
                     let app = trace.names.app_of.get(pod).copied();
                     subjects = CausalChainSubjects { app, ..CausalChainSubjects::default() };
                 }
-                // The node that a pod was scheduled to does not explain its existence, so skip to its creation.
+                // Scheduling does not explain why the pod exists, so continue the search at the event that created it.
                 Fact::PodBound { pod, .. } => event = pod_creation_event_id(trace, pod).or(event),
                 _ => {}
             }
         }
         below = usize::MAX;
     }
-    let own = places.first().and_then(|first| last_upgrade_step_index(&subjects, trace, *first));
-    places.extend(own.max(general));
-    places
+    let node_step = indices.first().and_then(|first| last_upgrade_step_index(&subjects, trace, *first));
+    indices.extend(node_step.max(group_step));
+    indices
 }
 
 fn pod_creation_event_id(trace: &Trace, created_pod: PodId) -> Option<u64> {
@@ -390,8 +391,8 @@ fn pod_creation_event_id(trace: &Trace, created_pod: PodId) -> Option<u64> {
     found.map(|record| record.event)
 }
 
-/// Returns the index of the last upgrade step before `before_index` that changed the node in `subjects`. Needed because
-/// a change that a controller detects on its own has no parent event that leads back to the step.
+/// Returns the index of the last upgrade step before `before_index` that changed the causal chain's node. The trace
+/// does not link that step to a change that a controller detects by polling, so it must be searched for.
 fn last_upgrade_step_index(subjects: &CausalChainSubjects, trace: &Trace, before_index: usize) -> Option<usize> {
     let is_own = |fact: &Fact| match *fact {
         Fact::StepBegan { unit: UpgradeUnit::Node(node), phase, .. } => {

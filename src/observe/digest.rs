@@ -30,7 +30,7 @@ pub trait StableNames {
     fn probe(&self, probe: ProbeId) -> Name;
 }
 
-/// A running hash of trace events: two 64-bit lanes, finalized with BLAKE3.
+/// A running 128-bit hash of trace events, finalized with BLAKE3.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Digest {
     lanes: [u64; 2],
@@ -153,8 +153,8 @@ fn encode_node_readiness(ready: NodeReady) -> u64 {
     }
 }
 
-/// Returns the digest tag of a trace event. New kinds get new tags; never reuse or renumber one. Kinds that
-/// share a tag differ in their number of fields.
+/// Returns the number that stands for this kind of trace event in the run's hash. Never reuse or change a number. Kinds
+/// that share a number differ in how many fields they have.
 #[inline]
 fn event_digest_tag(fact: &Fact) -> u64 {
     match fact {

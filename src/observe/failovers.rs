@@ -52,7 +52,6 @@ impl ControlPlaneFailovers {
                 self.stopped_api_servers.push(master);
             }
             Fact::ServerReady { master } => self.stopped_api_servers.retain(|other| *other != master),
-            // No other trace event starts or ends a leader failover or API reconnection.
             _ => {}
         }
     }

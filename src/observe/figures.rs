@@ -43,8 +43,8 @@ pub struct PdbDemand {
     pub apps: Vec<AppId>,
     /// The required number of healthy pods, used if `rule` is `None`.
     pub healthy: u32,
-    /// The PodDisruptionBudget's rule, set if any of its workloads can be scaled. The required number of healthy pods
-    /// is then computed from the current replica count.
+    /// The PodDisruptionBudget's `minAvailable` or `maxUnavailable`, set if any of its workloads can be scaled. The
+    /// required number of healthy pods then follows the current replica count.
     pub rule: Option<PdbRule>,
 }
 
@@ -66,8 +66,8 @@ impl PdbDemand {
 /// Returns, for each workload, the indices of the PodDisruptionBudget requirements (`demands`) that apply to it.
 fn pdb_indices_by_workload(workload_count: usize, demands: &[PdbDemand]) -> IdVec<AppId, Vec<usize>> {
     let mut on: IdVec<AppId, Vec<usize>> = (0..workload_count).map(|_| Vec::new()).collect();
-    for (place, demand) in demands.iter().enumerate() {
-        demand.apps.iter().for_each(|app| on[*app].push(place));
+    for (index, demand) in demands.iter().enumerate() {
+        demand.apps.iter().for_each(|app| on[*app].push(index));
     }
     on
 }
@@ -108,7 +108,7 @@ pub struct AppPods {
     pub created: u64,
     /// The most times that any one replica was replaced.
     pub moves_max: u64,
-    /// For each deleted pod that has no replacement yet, how many times its replica had been replaced. Oldest first.
+    /// One entry for each deleted pod that awaits a replacement, oldest first: how many predecessors that pod had.
     pending_replacement_counts: VecDeque<u32>,
 }
 
@@ -181,7 +181,7 @@ impl Quorum {
 impl RunStatistics {
     /// Returns the upgrade phases in progress, ordered by start time.
     pub(crate) fn upgrade_steps_in_progress(&self) -> impl Iterator<Item = &StepSpan> {
-        self.steps_in_progress.iter().map(|(_, place)| &self.steps[*place])
+        self.steps_in_progress.iter().map(|(_, index)| &self.steps[*index])
     }
 
     /// Creates the statistics of a healthy cluster with `voters` etcd members, a leader in `term` and all `replicas`
@@ -238,10 +238,10 @@ impl RunStatistics {
         self.record_upgrade_progress(now);
         let same = |step: &StepSpan| step.actor == actor && step.phase == phase;
         if let Some(last) =
-            self.steps_in_progress.iter().rposition(|(of, place)| *of == unit && same(&self.steps[*place]))
+            self.steps_in_progress.iter().rposition(|(of, index)| *of == unit && same(&self.steps[*index]))
         {
-            let (_, place) = self.steps_in_progress.remove(last);
-            self.steps[place].end = Some(now);
+            let (_, index) = self.steps_in_progress.remove(last);
+            self.steps[index].end = Some(now);
         }
     }
 
@@ -352,8 +352,8 @@ impl RunStatistics {
     }
 
     fn adjust_healthy_count(&mut self, app: AppId, increment: bool, occurrence: Occurrence) {
-        if let Err(place) = self.apps_with_health_change.binary_search(&app) {
-            self.apps_with_health_change.insert(place, app);
+        if let Err(index) = self.apps_with_health_change.binary_search(&app) {
+            self.apps_with_health_change.insert(index, app);
         }
         let app = &mut self.apps[app];
         app.healthy = if increment { app.healthy + 1 } else { app.healthy.saturating_sub(1) };
@@ -388,7 +388,8 @@ impl RunStatistics {
         occurrence: Occurrence,
     ) {
         let app = pod.app;
-        // Skip the PDB check for an operator's deletion: it checks safety itself, and its PDB often allows no eviction.
+        // Do not check PDBs when an operator deletes its own pod: it checks safety itself, and its PDB often blocks
+        // all.
         if self.pod_removals.last_operator_deletion_event == Some(occurrence.event) {
             return;
         }
@@ -402,7 +403,7 @@ impl RunStatistics {
         let all = self
             .pdb_requirements_by_app
             .get_or_insert_with(|| Arc::new(pdb_indices_by_workload(self.apps.len(), demands)));
-        let mut concerned = all[app].iter().map(|place| &demands[*place]);
+        let mut concerned = all[app].iter().map(|index| &demands[*index]);
         if concerned.any(|demand| healthy(&demand.apps) < demand.required_healthy_pods(store)) {
             self.budget.0 += 1;
             self.budget.1 = self.budget.1.or(Some(occurrence));
@@ -417,8 +418,8 @@ impl RunStatistics {
             self.apps[object.app].pending_replacement_counts.push_back(moves);
             if let Some(old) = store.pods().before(pod).filter(|old| old.ready) {
                 self.adjust_healthy_count(object.app, false, occurrence);
-                // A force deletion is checked against PodDisruptionBudgets, but garbage collection after node deletion
-                // is not.
+                // If the pod's node still exists, this is a force deletion rather than garbage collection, so check
+                // PDBs.
                 if old.node.is_some_and(|node| store.nodes().now(node).exists) {
                     self.check_pdbs_after_delete(old, store, demands, occurrence);
                 }

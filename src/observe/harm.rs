@@ -15,7 +15,7 @@ use crate::world::messages::fact::{Fact, LossCause};
 use crate::world::spec::Spec;
 use crate::world::store::Store;
 
-/// Where and how requests fail.
+/// The way in which client requests to a workload fail, such as a Service without endpoints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum RequestFailureSymptom {
     NoEndpoints,
@@ -90,7 +90,8 @@ pub(crate) struct WorkloadImpact {
     /// The first deletion that violated one of the workload's PodDisruptionBudgets.
     pub(crate) pdb_violation: Option<ObservedEvent>,
     longest_downtime: Option<WorkloadDowntime>,
-    /// The current period without a Ready pod. Its `recovery_stages` lists the start-up stages of all pods so far.
+    /// The ongoing period in which the workload has no Ready pod, with the start-up stages that its pods have
+    /// completed.
     current_downtime: Option<WorkloadDowntime>,
 }
 
@@ -107,7 +108,7 @@ impl WorkloadImpact {
     }
 }
 
-/// A way in which a client group's requests can fail, as trace events identify it.
+/// Identifies one way in which requests fail: the sending client group, the pod responsible (if any) and the cause.
 type RequestFailureKey = (GroupId, Option<PodId>, LossCause);
 
 #[derive(Clone, Debug, Default)]
@@ -123,7 +124,7 @@ pub(crate) struct ImpactTracker {
     pdb_violations: u64,
 }
 
-/// The state of the run, after `statistics` has processed the current trace event.
+/// The scenario, the API objects and the run's statistics, which already include the trace event being observed.
 #[derive(Clone, Copy)]
 pub(crate) struct RunState<'a> {
     pub(crate) spec: &'a Spec,
@@ -208,10 +209,10 @@ impl ImpactTracker {
                 RequestFailureSymptom::StaleDnsCache
             }
             (LossCause::NoEndpoint, _) => {
-                // If the entry workload (such as an ingress controller) and the backend both have Ready pods, then a
-                // proxy or a node has stale endpoints.
-                let down = [entry, clients.app].into_iter().find(|app| state.statistics.apps[*app].healthy == 0);
-                return down.map_or((entry, RequestFailureSymptom::NodeOrLoadBalancer), |app| {
+                // Blame the proxy or backend workload if it has no Ready pod. Otherwise stale endpoints are to blame.
+                let without_pods =
+                    [entry, clients.app].into_iter().find(|app| state.statistics.apps[*app].healthy == 0);
+                return without_pods.map_or((entry, RequestFailureSymptom::NodeOrLoadBalancer), |app| {
                     (app, RequestFailureSymptom::NoEndpoints)
                 });
             }
@@ -286,7 +287,6 @@ fn completed_startup_stage(fact: Fact) -> Option<(PodId, PodStartupStage)> {
         Fact::PodStarted { pod } | Fact::PodRestarted { pod } => Some((pod, PodStartupStage::VolumesAndImage)),
         Fact::PodListens { pod } => Some((pod, PodStartupStage::ProcessStartup)),
         Fact::PodReady { pod, ready: true } => Some((pod, PodStartupStage::Readiness)),
-        // All other trace events, including future kinds, complete no stage of a pod's start-up.
         _ => None,
     }
 }

@@ -101,9 +101,9 @@ pub enum SelfCheckFailure {
     /// Too many events occurred at one simulated time, which indicates that components trigger each other in a loop.
     #[error("more than {events} events occurred at {at} without simulated time advancing")]
     ZeroTimeLoop {
-        /// The simulated time at which the loop occurred.
+        /// The simulated time at which events kept occurring without time advancing.
         at: Time,
-        /// The limit on events at one simulated time, which the loop exceeded.
+        /// The maximum number of events allowed at one simulated time, which was exceeded.
         events: u64,
     },
 }
@@ -117,7 +117,7 @@ const MIN_GRACE_PERIOD: Span = Span::secs(2);
 struct PodHistory(u8);
 
 impl PodHistory {
-    /// The pod was created during the run. Initial pods skip the ordering checks, because their history is not traced.
+    /// The pod was created during the run. Only for such pods is the order of lifecycle events checked.
     const CREATED: PodHistory = PodHistory(1);
     const BOUND: PodHistory = PodHistory(1 << 1);
     const STARTED: PodHistory = PodHistory(1 << 2);
@@ -212,7 +212,7 @@ impl SelfChecks {
                 self.lost_requests_by_group.resize(groups, 0);
                 self.lost_requests_by_group[group.index()] += count;
             }
-            // Other trace events, including any added later, are not checked.
+            // No self-check applies to the other kinds of trace events.
             _ => {}
         }
         Ok(())
@@ -260,9 +260,9 @@ impl SelfChecks {
         Ok(())
     }
 
-    fn check_sigkill(&mut self, pod: PodId, at: Time) -> Result<(), SelfCheckFailure> {
+    fn check_sigkill(&mut self, pod: PodId, killed_at: Time) -> Result<(), SelfCheckFailure> {
         // A kill without a preceding SIGTERM counts as a grace period of zero.
-        let after = self.sigterms.get(&pod).map_or(Span::ZERO, |sigterm| at.since(*sigterm));
+        let after = self.sigterms.get(&pod).map_or(Span::ZERO, |sigterm| killed_at.since(*sigterm));
         match after < MIN_GRACE_PERIOD {
             true => Err(SelfCheckFailure::Grace { pod, after }),
             false => Ok(()),
@@ -283,8 +283,8 @@ impl SelfChecks {
     }
 
     fn check_node_registers_not_ready(&mut self, node: NodeId, store: &Store) -> Result<(), SelfCheckFailure> {
-        let Some(place) = self.unregistered_nodes.iter().position(|launched| *launched == node) else { return Ok(()) };
-        self.unregistered_nodes.swap_remove(place);
+        let Some(index) = self.unregistered_nodes.iter().position(|launched| *launched == node) else { return Ok(()) };
+        self.unregistered_nodes.swap_remove(index);
         match store.nodes().now(node).ready {
             NodeReady::True => Err(SelfCheckFailure::Joined { node }),
             NodeReady::False | NodeReady::Unknown => Ok(()),

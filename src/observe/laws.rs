@@ -294,7 +294,7 @@ pub fn can_violate(name: &str, fact: &Fact) -> bool {
     find(name).is_none_or(|law| (law.shows)(fact))
 }
 
-/// The start of the run, used when no first occurrence was recorded.
+/// The time reported for an invariant violation whose first occurrence was not recorded: the start of the run.
 const OCCURRENCE_AT_RUN_START: Occurrence = Occurrence { at: Time::ZERO, event: 0 };
 
 fn check_etcd_quorum(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
@@ -419,7 +419,7 @@ fn check_app_availability(evidence: &RunEvidence<'_>, _: &Objective) -> Option<I
     let mut down = availability::unavailable_workloads(evidence.figures, evidence.spec).collect_vec();
     down.dyn_sort_by_key(|(app, first)| (first.at, *app));
     let (app, first) = *down.first()?;
-    let (asked, healthy) = (&evidence.spec.apps[app], evidence.figures.apps[app].healthy);
+    let (workload, healthy) = (&evidence.spec.apps[app], evidence.figures.apps[app].healthy);
     let others = match down.len() - 1 {
         0 => String::new(),
         1 => "; 1 other workload is also unavailable".to_owned(),
@@ -427,16 +427,17 @@ fn check_app_availability(evidence: &RunEvidence<'_>, _: &Objective) -> Option<I
     };
     let message = format!(
         "workload {} has only {healthy} of {} pods ready after the upgrade{others}",
-        asked.name, asked.replicas
+        workload.name, workload.replicas
     );
     Some(InvariantViolation { first, message })
 }
 
 fn check_rollout_progress(evidence: &RunEvidence<'_>, _: &Objective) -> Option<InvariantViolation> {
     let (app, first) = *evidence.figures.stalled.first()?;
-    let asked = &evidence.spec.apps[app];
-    let deadline = asked.rollout.progress_deadline;
-    let message = format!("the rollout of {} made no progress for {deadline} (ProgressDeadlineExceeded)", asked.name);
+    let workload = &evidence.spec.apps[app];
+    let deadline = workload.rollout.progress_deadline;
+    let message =
+        format!("the rollout of {} made no progress for {deadline} (ProgressDeadlineExceeded)", workload.name);
     Some(InvariantViolation { first, message })
 }
 

@@ -80,8 +80,9 @@ enum InvariantCheckTiming {
     Sometimes,
 }
 
-/// A custom invariant: a name, a condition on the [`ClusterState`], and when the condition must be true. It is evaluated at
-/// the start and after every trace event, even if no trace is recorded. It must depend only on the cluster state.
+/// A custom invariant: a name, a condition on the [`ClusterState`], and when the condition must be true. It is
+/// evaluated at the start and after every trace event, even if no trace is recorded. It must depend only on the cluster
+/// state.
 ///
 /// ```
 /// use rollproof::api::{App, Law, Pool};

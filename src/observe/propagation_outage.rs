@@ -1,7 +1,7 @@
-//! Explains a long risk of dropped requests by the outage of a component that propagates pod status.
+//! Finds the component outage that kept requests going to a failed pod for a long time.
 //!
-//! Pod status flows from the kubelet through kube-controller-manager to kube-proxy and routers. A causal chain shows
-//! how the risk began, but not that one of these components was unavailable while it lasted.
+//! Pod status flows from the kubelet through kube-controller-manager to kube-proxy and ingress controllers. A causal
+//! chain shows why requests began to fail, but not that one of these components was unavailable while they did.
 
 use super::trace::Trace;
 use crate::base::Span;
@@ -10,8 +10,9 @@ use crate::world::messages::fact::Fact;
 use crate::world::store::{ApiError, Component};
 use crate::world::tables::watch::ClientKind;
 
-/// A component's outage is reported if it covers more than 1/N of the time at risk of dropping requests. A leader
-/// change (17 s) then counts within the 100 s for which a lost node goes unnoticed, but a reconnect does not.
+/// A component's outage is blamed for dropped requests only if it covers more than 1/N of the time in which they could
+/// be dropped. With 10, a leader change (17 s) matters within the 100 s for which a lost node goes unnoticed, but a
+/// reconnect does not.
 const MIN_OUTAGE_OVERLAP_DIVISOR: u64 = 10;
 /// Two periods at risk of dropping requests count as equally long if they differ by no more than this.
 const EQUAL_RISK_DURATION_TOLERANCE: Span = Span::millis(1);
@@ -25,7 +26,7 @@ pub(crate) struct TracePeriod {
 
 impl TracePeriod {
     fn overlap(self, other: TracePeriod, trace: &Trace) -> Span {
-        let end = |stretch: TracePeriod| stretch.end_event_index.map_or(trace.end, |to| trace.records[to].at);
+        let end = |period: TracePeriod| period.end_event_index.map_or(trace.end, |to| trace.records[to].at);
         let from = trace.records[self.start_event_index.max(other.start_event_index)].at;
         end(self).min(end(other)).max(from).since(from)
     }
@@ -36,12 +37,13 @@ impl TracePeriod {
 
     /// Returns the index of the last API request that timed out in this period, which may also have delayed updates.
     pub(crate) fn last_api_timeout(self, trace: &Trace) -> Option<usize> {
-        let mut places = self.start_event_index..self.end_event_index.unwrap_or(trace.records.len());
-        places.rfind(|place| trace.records[*place].fact == Fact::ApiFailed { error: ApiError::Timeout })
+        let mut indices = self.start_event_index..self.end_event_index.unwrap_or(trace.records.len());
+        indices.rfind(|index| trace.records[*index].fact == Fact::ApiFailed { error: ApiError::Timeout })
     }
 }
 
-/// A run's longest period at risk of dropping requests, and the component outage that best explains it.
+/// The longest period in which requests could be dropped, and the kubelet, kube-proxy, ingress controller or
+/// kube-controller-manager outage that prolonged it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PropagationOutage {
     pub(crate) risk_period: TracePeriod,
@@ -68,48 +70,48 @@ impl PropagationOutage {
     pub(crate) fn find_in(trace: &Trace) -> Option<PropagationOutage> {
         let (pod, exposure) = longest_request_risk_period(trace)?;
         let host = pod.and_then(|pod| *trace.hosts.get(pod)?);
-        let absences = pair_into_periods(trace, |fact| propagator_availability_change(fact, host))
+        let outages = pair_into_periods(trace, |fact| propagator_availability_change(fact, host))
             .into_iter()
-            .filter_map(|(who, absence)| {
-                let (back, shared) = (absence.end_event_index?, absence.overlap(exposure, trace));
+            .filter_map(|(component, outage)| {
+                let (back, overlap) = (outage.end_event_index?, outage.overlap(exposure, trace));
                 let was_awaited = exposure.end_event_index.is_none_or(|end| back < end);
-                // A component on the pod's own node fails together with the pod. Report its outage only if requests
-                // were at risk of being dropped until the component recovered.
-                let tells = shared * MIN_OUTAGE_OVERLAP_DIVISOR > exposure.duration(trace)
-                    && (was_awaited || !who.runs_on(host));
-                tells.then_some(((was_awaited, shared), absence))
+                // A component on the pod's own node fails together with the pod. Blame its outage only if requests
+                // could still be dropped when it recovered.
+                let is_to_blame = overlap * MIN_OUTAGE_OVERLAP_DIVISOR > exposure.duration(trace)
+                    && (was_awaited || !component.runs_on(host));
+                is_to_blame.then_some(((was_awaited, overlap), outage))
             });
-        absences
+        outages
             .max_by_key(|(weight, _)| *weight)
-            .map(|(_, absence)| PropagationOutage { risk_period: exposure, outage_period: absence })
+            .map(|(_, outage)| PropagationOutage { risk_period: exposure, outage_period: outage })
     }
 }
 
-/// The longest period at risk of dropping requests, and its pod. Of nearly equal periods, the first is returned,
-/// because a stale conntrack entry repeats a period when client ports are reused.
+/// Returns the longest period in which requests could be dropped, and the pod responsible. Stale conntrack entries can
+/// repeat such a period, so among periods of nearly equal length the earliest is returned.
 pub(crate) fn longest_request_risk_period(trace: &Trace) -> Option<(Option<PodId>, TracePeriod)> {
     let all = pair_into_periods(trace, |fact| match *fact {
         Fact::ExposureBegan { group, pod, loss } => Some(((group, pod, loss), true)),
         Fact::ExposureEnded { group, pod, loss } => Some(((group, pod, loss), false)),
         _ => None,
     });
-    let longest = all.iter().map(|(_, stretch)| stretch.duration(trace)).max()?;
+    let longest = all.iter().map(|(_, period)| period.duration(trace)).max()?;
     let nearly_equal =
-        all.into_iter().filter(|(_, stretch)| stretch.duration(trace) + EQUAL_RISK_DURATION_TOLERANCE >= longest);
-    nearly_equal.min_by_key(|(_, stretch)| stretch.start_event_index).map(|((_, pod, _), stretch)| (pod, stretch))
+        all.into_iter().filter(|(_, period)| period.duration(trace) + EQUAL_RISK_DURATION_TOLERANCE >= longest);
+    nearly_equal.min_by_key(|(_, period)| period.start_event_index).map(|((_, pod, _), period)| (pod, period))
 }
 
-/// Returns the component that this event makes unavailable (`true`) or available again, if it propagates the status of
-/// pods on `host`.
+/// If the event starts (`true`) or ends an outage of a component that passes on the status of pods on node `host`,
+/// returns that component. These are the node's kubelet, kube-controller-manager and all proxies.
 fn propagator_availability_change(fact: &Fact, host: Option<NodeId>) -> Option<(PodStatusPropagator, bool)> {
     match *fact {
         Fact::ClientServed { client, served } => {
-            let tells = match client {
+            let propagates = match client {
                 ClientKind::Kubelet(node) => Some(node) == host,
                 ClientKind::Proxy(_) | ClientKind::Router(..) => true,
                 ClientKind::Elected(..) | ClientKind::Operator(_) => false,
             };
-            tells.then_some((PodStatusPropagator::Client(client), !served))
+            propagates.then_some((PodStatusPropagator::Client(client), !served))
         }
         Fact::LeaseLost { component: Component::ControllerManager, .. } => {
             Some((PodStatusPropagator::ControllerManager, true))
@@ -128,11 +130,11 @@ fn pair_into_periods<T: PartialEq>(
 ) -> Vec<(T, TracePeriod)> {
     let period = |start_event_index, end_event_index| TracePeriod { start_event_index, end_event_index };
     let (mut all, mut open) = (Vec::new(), Vec::<(T, usize)>::new());
-    for (place, record) in trace.records.iter().enumerate() {
+    for (index, record) in trace.records.iter().enumerate() {
         let Some((thing, begins)) = as_start_or_end(&record.fact) else { continue };
         match (open.iter().position(|(other, _)| *other == thing), begins) {
-            (None, true) => open.push((thing, place)),
-            (Some(known), false) => all.push((thing, period(open.swap_remove(known).1, Some(place)))),
+            (None, true) => open.push((thing, index)),
+            (Some(known), false) => all.push((thing, period(open.swap_remove(known).1, Some(index)))),
             (Some(_), true) | (None, false) => {}
         }
     }

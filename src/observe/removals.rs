@@ -6,10 +6,10 @@ use crate::world::ids::{AppId, FaultId};
 use crate::world::store::{PodObject, Store};
 
 /// How long a PodDisruptionBudget's status may lag behind a pod failure. The Eviction API checks only that status, so
-/// it admits an eviction that races the failure, whatever the plan. An estimate: one watch event and one write.
+/// no upgrade procedure can avoid an eviction within this time. An estimate: one watch event and one write.
 const PDB_STATUS_LAG: Span = Span::secs(1);
 
-/// The injected faults of a run, and the pods that they have just taken out of service.
+/// Tracks injected faults and recent pod failures, to tell whether a fault or the upgrade caused a pod's removal.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct PodRemovalAttribution {
     /// Every fault injection so far, in time order.
@@ -18,7 +18,7 @@ pub(crate) struct PodRemovalAttribution {
     last_eviction_event: Option<u64>,
     /// The simulation event in which an operator last deleted one of its pods.
     pub(super) last_operator_deletion_event: Option<u64>,
-    /// Pod failures since the first injection. Entries older than [`PDB_STATUS_LAG`] are dropped lazily.
+    /// Pod failures since the first injected fault. Entries older than [`PDB_STATUS_LAG`] are dropped lazily.
     recent_pod_failures: Vec<(AppId, Time)>,
 }
 
@@ -27,7 +27,7 @@ impl PodRemovalAttribution {
         self.last_eviction_event = Some(occurrence.event);
     }
 
-    /// Records that a healthy pod of `app` was lost without the plan removing it.
+    /// Records that a healthy pod of `app` failed, as opposed to being removed by the upgrade.
     pub(super) fn record_failure(&mut self, app: AppId, now: Time) {
         if !self.injections.is_empty() {
             self.recent_pod_failures.retain(|(_, at)| now.since(*at) <= PDB_STATUS_LAG);
@@ -42,7 +42,8 @@ impl PodRemovalAttribution {
         self.last_eviction_event != Some(occurrence.event) && (injection.event == occurrence.event || is_tainted)
     }
 
-    /// The number of pods of `apps` that failed too recently for the eviction at `occurrence` to account for them.
+    /// Returns how many pods of `apps` failed so shortly before an eviction that the PDB's status could not show it
+    /// yet. Zero if the event `occurrence` is not an eviction.
     pub(super) fn pod_failures_racing_eviction(&self, apps: &[AppId], occurrence: Occurrence) -> u32 {
         let races = |(app, at): &&(AppId, Time)| apps.contains(app) && occurrence.at.since(*at) <= PDB_STATUS_LAG;
         let is_eviction = self.last_eviction_event == Some(occurrence.event);

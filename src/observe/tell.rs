@@ -239,7 +239,7 @@ fn describe_operator_event(fact: &Fact, names: &DisplayNames) -> Option<String> 
     })
 }
 
-/// Tries each function that describes one category of trace events. `None` if the event is in no such category.
+/// Describes a trace event about a pod, node, control-plane process, request, launch, API client or operator.
 fn try_each_event_describer(fact: &Fact, names: &DisplayNames) -> Option<String> {
     describe_pod_event(fact, names)
         .or_else(|| describe_node_event(fact, names))
@@ -293,7 +293,7 @@ pub fn fact(fact: &Fact, names: &DisplayNames) -> String {
             format!("{}: {} phase ended", upgrade_unit_name(names, of), left.name())
         }
         Fact::PlanEnded { actor, completed } => {
-            // The agent with id 0 is the upgrade tool. All others are rollouts or background controllers.
+            // Actor 0 is the upgrade tool. All other actors are rollouts or background controllers.
             let subject = if actor.index() == 0 { "the upgrade" } else { "a rollout or other background operation" };
             format!("{subject} {}", if completed { "completed" } else { "failed" })
         }
@@ -329,8 +329,8 @@ pub(crate) fn causal_chain_to(trace: &Trace, record: &Record) -> Vec<String> {
 }
 
 fn causal_chain_at(trace: &Trace, effect_index: usize) -> Vec<String> {
-    let places = causal_chain_indices(trace, effect_index);
-    let mut lines = places.iter().map(|place| describe_record(&trace.records[*place], &trace.names)).collect_vec();
+    let indices = causal_chain_indices(trace, effect_index);
+    let mut lines = indices.iter().map(|index| describe_record(&trace.records[*index], &trace.names)).collect_vec();
     if lines.len() > MAX_CAUSAL_CHAIN_EVENTS {
         let cut = lines.len() - MAX_CAUSAL_CHAIN_EVENTS;
         lines.splice(1..=cut, [format!("... {cut} events omitted")]);

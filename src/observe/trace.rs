@@ -33,8 +33,8 @@ pub struct DisplayNames {
 }
 
 impl DisplayNames {
-    /// The backend of a client group and the workload that its clients connect to. Both are in the group's name, which
-    /// is `BACKEND/GROUP` or `BACKEND/GROUP via ENTRY`.
+    /// Returns the workload that answers a client group's requests, and the workload that the clients connect to (such
+    /// as an ingress controller). Parses the group's name: `BACKEND/GROUP` or `BACKEND/GROUP via PROXY`.
     pub(super) fn backend_and_entry_workloads(&self, group: GroupId) -> Option<[AppId; 2]> {
         let (backend, rest) = self.groups.get(group)?.split_once('/')?;
         let entry = rest.split_once(" via ").map_or(backend, |(_, entry)| entry);
@@ -50,7 +50,7 @@ pub struct Trace {
     pub records: Vec<Record>,
     /// For each simulation event, the ID of the event that scheduled it. A root event has its own ID.
     pub parents: Vec<u32>,
-    /// The index in `records` of each simulation event's first trace event, in event order.
+    /// For each simulation event that emitted trace events, the index in `records` of the first of them. Sorted.
     pub by_event: Vec<u32>,
     /// Display names of the nodes, pods and other objects.
     pub names: DisplayNames,
@@ -80,7 +80,7 @@ impl Trace {
 
     /// Returns the trace events that one simulation event emitted, with their indices in `records`.
     pub fn facts_of(&self, event: u64) -> impl Iterator<Item = (usize, &Record)> {
-        let found = self.by_event.binary_search_by_key(&event, |place| self.records[*place as usize].event);
+        let found = self.by_event.binary_search_by_key(&event, |index| self.records[*index as usize].event);
         let start = found.map_or(self.records.len(), |found| self.by_event[found] as usize);
         let own = self.records[start..].iter().take_while(move |record| record.event == event);
         own.enumerate().map(move |(offset, record)| (start + offset, record))

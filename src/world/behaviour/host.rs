@@ -7,11 +7,11 @@ pub use self::{HOST_REQUIREMENTS as OF_HOSTS, HostRequirement as Need};
 /// A host requirement that a kubelet version introduces, or a feature that it drops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HostRequirement {
-    /// The Kubernetes 1.x minor version that introduces the requirement.
+    /// The first Kubernetes 1.x minor version whose kubelet has this requirement for its host.
     pub minor: u16,
-    /// What fails on a node whose host does not meet the requirement.
+    /// What fails on a node whose operating system or container runtime is unsuitable for the new kubelet.
     pub what: &'static str,
-    /// How to meet the requirement on each node before upgrading.
+    /// What the administrator must change on each node, before upgrading, to meet this host requirement.
     pub help: &'static str,
 }
 
@@ -42,7 +42,8 @@ pub static HOST_REQUIREMENTS: [HostRequirement; 4] = [
     host_requirement(36, "containerd 1.x is no longer supported", "upgrade nodes to containerd 2.0 or later"),
 ];
 
-/// The host requirements from Kubernetes 1.37 on. Kept apart from [`HOST_REQUIREMENTS`], whose array length is public API.
+/// The host requirements from Kubernetes 1.37 on. Kept apart from [`HOST_REQUIREMENTS`], whose array length is public
+/// API.
 static HOST_REQUIREMENTS_SINCE_1_37: &[HostRequirement] = &[host_requirement(
     37,
     "the kubelet fails to start with cAdvisor flags such as --containerd or --machine-id-file, and pods with \

@@ -52,7 +52,8 @@ pub struct UnschedulableAtStart {
     pub why: String,
 }
 
-/// The error reason ([`UnschedulableAtStart`]) for initial pods that need the same ReadWriteOnce volume on different nodes.
+/// The error reason ([`UnschedulableAtStart`]) for initial pods that need the same ReadWriteOnce volume on different
+/// nodes.
 pub(super) const RWO_VOLUME_CONFLICT_MESSAGE: &str =
     "the pods share one ReadWriteOnce volume, which is attached to another node";
 
@@ -271,10 +272,10 @@ impl World {
             Some(pool) => self.spec.pools[pool].in_load_balancer && self.spec.apps.iter().any(balanced),
             None => self.spec.control_plane.schedulable && !self.store.layout().network.announcements.is_empty(),
         };
-        // Control-plane nodes need kube-proxy if there are webhooks: API servers call them through its rules.
-        let webhooks = pool.is_none() && !self.spec.webhooks.is_empty();
+        // API servers call admission webhooks through kube-proxy's rules, so control-plane nodes then need kube-proxy.
+        let calls_webhooks = pool.is_none() && !self.spec.webhooks.is_empty();
         outside
-            || webhooks
+            || calls_webhooks
             || self.spec.groups.iter().any(|group| {
                 let hosts = |app| self.store.layout().node_group_allows_workload(&self.spec, app, pool);
                 let here = match group.place {
@@ -399,7 +400,7 @@ impl World {
     }
 }
 
-/// Whether a notification between components can be dropped at simulation start: the initial state includes it.
+/// Whether a notification sent while building the initial cluster only repeats its initial state and can be dropped.
 fn is_redundant_startup_notice(notice: &Notice) -> bool {
     matches!(
         notice,

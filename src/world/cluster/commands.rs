@@ -20,7 +20,7 @@ enum CommandOutcome {
     Write(Change),
     /// The command succeeded or failed immediately.
     Finished(ApiResult),
-    /// The command is in progress. The code that completes it sends the response.
+    /// The command has started. Its result is sent to the issuer later, when the command completes.
     InProgress,
 }
 
@@ -35,8 +35,7 @@ impl World {
         client
     }
 
-    /// Fills `pods` with each control-plane node's static pods, and returns whether the operator's client can reach the
-    /// API.
+    /// Fills `pods` with each control-plane node's static pods. Returns an error if `client` cannot reach the API.
     pub fn reported(&mut self, client: ClientId, pods: &mut Vec<[StaticPod; 4]>) -> Result<(), ApiError> {
         pods.clear();
         let serves = self.etcd.serving_predicate();

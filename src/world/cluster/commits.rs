@@ -40,10 +40,9 @@ impl World {
             _ => return,
         };
         let Some(kubelet) = node.map(|node| self.kubelet_clients[node]) else { return };
-        // If a webhook intercepts Leases, the kubelet already receives every update of its pods and needs no
-        // notification.
-        let hears_anyway = pod.is_some() && self.spec.asks_about_leases();
-        if !hears_anyway && self.api.client_of_request(request) != Some(kubelet) {
+        // If a webhook intercepts Leases, a kubelet's watch already delivers every status update of its pods.
+        let is_watching_pod = pod.is_some() && self.spec.asks_about_leases();
+        if !is_watching_pod && self.api.client_of_request(request) != Some(kubelet) {
             pod.into_iter().for_each(|pod| self.kubelets.stop_awaiting_pod_status_update(pod));
             self.api.resume_watch(kubelet, &mut ctx!(self));
         }

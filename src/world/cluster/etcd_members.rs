@@ -8,8 +8,7 @@ use crate::world::messages::event::Event;
 use crate::world::messages::membership::{MemberChange, MemberRefusal};
 use crate::world::store::ApiError;
 
-/// First request id for etcd membership changes. This keeps their ids apart from those of API clients (from zero) and
-/// synthetic probes (from the next higher bit).
+/// The request id of the first etcd membership change. API clients' ids are lower, and synthetic probes' are higher.
 const FIRST_ETCD_MEMBER_CHANGE_REQUEST_ID: u32 = 1 << 30;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,7 +34,7 @@ impl PendingEtcdMemberChanges {
 impl World {
     /// Launches an additional control-plane node, which is not an etcd member yet.
     pub(super) fn launch_control_plane_node(&mut self, slot: u32, zone: ZoneId) {
-        // Do not add a node if etcd already has its maximum number of members.
+        // Launch no control-plane node if etcd has no room for another member.
         let Some(master) = self.etcd.add_place(&mut ctx!(self)) else { return };
         debug_assert_eq!(
             master.index(),
@@ -65,7 +64,7 @@ impl World {
         // Record the etcd membership request first, because its result may arrive while it is being submitted to etcd.
         self.etcd_member_changes.waiting.push((request, requester));
         if let Err(refusal) = self.etcd.reconfigure(change, request, &mut ctx!(self)) {
-            // kubeadm treats "member already exists" as success.
+            // Adding an etcd member that already exists counts as success, as in kubeadm.
             let is_already_member = refusal == MemberRefusal::Exists && self.etcd.standing(change.member()).is_some();
             let error = match refusal {
                 MemberRefusal::NoLeader => ApiError::Unavailable,
@@ -79,8 +78,8 @@ impl World {
     pub(super) fn on_etcd_member_change_result(&mut self, request: RequestId, result: ApiResult) {
         self.changes.all();
         let waiting = &mut self.etcd_member_changes.waiting;
-        let Some(place) = waiting.iter().position(|(id, _)| *id == request) else { return };
-        match waiting.swap_remove(place).1 {
+        let Some(index) = waiting.iter().position(|(id, _)| *id == request) else { return };
+        match waiting.swap_remove(index).1 {
             EtcdMemberChangeRequester::Operator(to) => {
                 self.effects.queue.push(self.now, Event::Answer { to, result });
             }

@@ -13,7 +13,7 @@ impl World {
     /// Injects a fault or applies a repair.
     pub fn disturb(&mut self, disturbance: Disturbance) {
         match disturbance {
-            // The upgrade tool runs outside the cluster, so the simulation driver stops and starts it.
+            // The upgrade tool runs outside the cluster, so the caller of `World` stops and starts it.
             Disturbance::StopPlan | Disturbance::StartPlan => return,
             Disturbance::Etcd(what) => self.etcd.befalls(what, &mut ctx!(self)),
             Disturbance::Api(what) => self.api.befalls(what, &mut ctx!(self)),

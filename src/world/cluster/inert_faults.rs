@@ -10,7 +10,7 @@ use crate::world::components::kubelet::{CrashTarget, KubeletDisturbance};
 use crate::world::messages::disturbance::Disturbance;
 use crate::world::store::{Component, LeaseObject, Revision};
 
-/// The latest event that could have activated a dormant fault. If this value is unchanged, nothing has activated it.
+/// Identifies the latest boot, process start or leader change that could have activated a dormant fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum LatentFaultTrigger {
     /// An instance's stable name and boot count. The name is used because ids can differ between runs.
@@ -37,7 +37,7 @@ impl World {
             Disturbance::Kubelet(KubeletDisturbance::Restart(node)) | Disturbance::RestartKubelet(node) => {
                 self.kubelets.is_down(node)
             }
-            // Assume that any other kind of fault has an effect. That can lengthen a run but never changes its result.
+            // For all other faults, report that they have an effect. A wrong `false` only makes the run take longer.
             _ => false,
         }
     }
@@ -54,8 +54,7 @@ impl World {
             | Disturbance::MendBoot(node) => !self.cloud.instances()[node].running && !self.net.host(node).powered,
             Disturbance::Kubelet(KubeletDisturbance::ContainersLive(CrashTarget::Pod(pod)))
             | Disturbance::ContainersLive(CrashTarget::Pod(pod)) => self.store.pods().now(pod).gone,
-            // Assume that the target of any other kind of fault still exists. That can lengthen a run but never changes
-            // its result.
+            // For all other faults, assume that the target exists. A wrong `false` only makes the run take longer.
             _ => false,
         }
     }
@@ -75,7 +74,7 @@ impl World {
                 let leases = [Component::ControllerManager, Component::Scheduler].map(|led| self.store.lease(led));
                 Some(LatentFaultTrigger::Leases(leases))
             }
-            // Assume that any other kind of fault has an effect. That can lengthen a run but never changes its result.
+            // Treat all other faults as already active, not dormant. A wrong `None` only makes the run take longer.
             _ => None,
         }
     }

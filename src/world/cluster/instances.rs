@@ -21,7 +21,7 @@ impl World {
             CloudNotice::MachineOff(node) => {
                 self.kill_remaining_services(node);
                 self.on_power_off(node);
-                // Termination destroys the instance and its disk, unlike a power loss.
+                // Terminating an instance also destroys its disk, so the kubelet loses its local state.
                 self.kubelets.wiped(node, self.now);
                 self.controllers.machine_gone(node, &mut ctx!(self));
             }

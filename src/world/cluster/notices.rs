@@ -172,7 +172,6 @@ impl World {
         self.reconcile_replicated_app_of(app);
     }
 
-    /// If `pod` is a kube-proxy pod, starts or stops kube-proxy on its node.
     fn set_kube_proxy_pod_running(&mut self, pod: PodId, is_running: bool) {
         let object = self.store.pods().now(pod);
         if !self.spec.apps[object.app].is_kube_proxy {

@@ -75,14 +75,13 @@ impl World {
         self.net.reaches(self.control_plane[server].node)
     }
 
-    /// Handles etcd's result for a synthetic probe's test request.
     pub(super) fn on_synthetic_probe_etcd_result(&mut self, request: RequestId, result: ApiResult) {
         let Some(flight) = self.probes.flight(request) else { return };
         if !flight.server.is_some_and(|server| self.is_server_reachable(server)) {
             return;
         }
         match (self.synthetic_probe_kind(&flight), result) {
-            // The API server's etcd client waits for an available member (WaitForReady), as it does for any write.
+            // If etcd refuses the connection, the API server waits for an available member (gRPC WaitForReady).
             (ProbeKind::ApiWrite, Err(ApiError::Refused)) => {}
             (ProbeKind::ApiWrite | ProbeKind::EtcdPut, _) => {
                 let back = Probes::wire(&flight, 1, &ctx!(self));
@@ -98,8 +97,8 @@ impl World {
         }
     }
 
-    /// Handles an API server starting or exiting. Its open watches delay the local etcd member's shutdown, and its exit
-    /// resets in-flight probe requests.
+    /// Handles an API server starting or exiting. Tells its etcd member, whose shutdown waits for the API server's
+    /// watches. On an exit, also fails the synthetic probe requests that the API server was handling.
     pub(super) fn on_api_server_changed(&mut self, server: MasterId) {
         let runs = self.api.is_running(server);
         self.etcd.watched(server, runs, &mut ctx!(self));

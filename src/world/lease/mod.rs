@@ -84,8 +84,7 @@ pub(crate) struct Election {
     clients: Vec<ClientId>,
     candidates: IdVec<MasterId, LeaseCandidate>,
     record: LeaseRecord,
-    /// Whether every poll is scheduled as an event. Tests set this to check that skipping polls does not change
-    /// results.
+    /// For tests: schedules every standby's Lease poll as an event, to check that skipping polls changes no result.
     schedules_every_poll: bool,
 }
 
@@ -160,7 +159,7 @@ impl Election {
     pub(crate) fn version(&self, replica: MasterId) -> Version {
         self.candidates[replica].version
     }
-    /// Returns the name that seeds the random samples of this node's process. It differs for each restart.
+    /// Returns the seed name for the random samples of the process on this control-plane node. Each restart changes it.
     pub(crate) fn random_stream_name(&self, replica: MasterId) -> Name {
         let candidate = &self.candidates[replica];
         candidate.name.part(u64::from(candidate.incarnation))
@@ -416,7 +415,7 @@ impl Election {
             return;
         }
         if !candidate.running {
-            // The process is stopped. Return before advancing its timer generation, which would cancel its restart.
+            // Leave a stopped process alone: advancing its timer generation would cancel its pending restart.
             return;
         }
         candidate.timer_generation += 1;
@@ -455,7 +454,7 @@ impl Election {
                 let term = self.candidates[leader].renewal_schedule;
                 term.map_or(self.record.last_renew_time, |term| term.last_renewal(ctx.now, retry))
             }
-            // The Lease's revision is newer than `self.record` knows, so it was written just now.
+            // The stored Lease has a newer revision than the election has recorded, so it was written just now.
             Some(_) | None if record != self.record.acquired_revision => ctx.now,
             Some(_) | None => self.record.last_renew_time,
         };

@@ -5,8 +5,8 @@ use crate::engine::Draw;
 use crate::world::messages::effects::Ctx;
 use crate::world::purpose::Purpose;
 
-/// Lease poll times restart from a new random offset at every multiple of this interval. Finding the next poll thus
-/// recomputes at most one interval of polls. The value is our choice: a longer one recomputes more polls.
+/// To find a standby's next poll of the leader-election Lease, the simulator replays its jittered polls from the last
+/// multiple of this interval. The value is our choice: a longer one replays more polls.
 const LEASE_POLL_RESEED_INTERVAL: Span = Span::mins(10);
 
 /// Maximum jitter added to the poll interval, in tenths of the retry period (`JitterFactor` 1.2). Source: client-go
@@ -15,7 +15,7 @@ const MAX_LEASE_POLL_JITTER_TENTHS: u64 = 12;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct LeasePollSchedule {
-    /// The stable name that keys the random jitter of the process's Lease polls. It differs for each restart.
+    /// Seeds the random jitter of this process's Lease polls. A restarted process gets a different one.
     pub(super) jitter_key: Name,
     /// The time of the first Lease poll, or `None` if the process started before the run.
     pub(super) first_poll: Option<Time>,
@@ -26,15 +26,15 @@ pub(super) struct LeasePollSchedule {
 pub(super) struct LeasePollCursor {
     pub(super) at: Time,
     schedule: LeasePollSchedule,
-    /// `at` is the first Lease poll at or after this time, from which the search for that poll started.
+    /// The time from which the next Lease poll was searched for. The result of that search is `at`.
     search_start: Time,
     /// The random stream for the intervals between the following Lease polls.
     interval_stream: Draw,
 }
 
 impl LeasePollSchedule {
-    /// Returns the process's first poll of the Lease at or after `from`, continuing from the result `earlier` if
-    /// possible.
+    /// Returns the first time at or after `from` at which the process polls the Lease. `earlier` is a previous result
+    /// of this function, from which the search can resume.
     pub(super) fn next_poll(self, from: Time, earlier: Option<LeasePollCursor>, ctx: &Ctx<'_>) -> LeasePollCursor {
         let retry = ctx.spec.control_plane.controllers.retry_period;
         let jitter = retry * MAX_LEASE_POLL_JITTER_TENTHS / 10;

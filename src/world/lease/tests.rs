@@ -102,7 +102,7 @@ fn assert_mean_and_quantiles(samples: &[f64], expected: [f64; 4]) {
     let mean = samples.iter().sum::<f64>() / samples.len() as f64;
     let got = [mean, quantile(50), quantile(90), quantile(99)];
     for (got, expected) in got.iter().zip(expected) {
-        // The tolerance allows for the expected failover times being rounded to 0.1 s.
+        // Allow 5%, plus 0.05 s because the expected failover times are rounded to 0.1 s.
         assert!((got - expected).abs() <= 0.05 * expected + 0.05, "{got:.2} against {expected}");
     }
 }

@@ -152,7 +152,7 @@ pub enum Command {
         /// Position of the new node in the control plane's node group. No running node may occupy it.
         slot: u32,
     },
-    /// Cloud: cancels a `GrowMasters` that has not been fulfilled yet.
+    /// Cloud: cancels the launch of an additional control-plane node, if that node has not been launched yet.
     ForgoMaster {
         /// The position in the control plane's node group that the cancelled launch (`GrowMasters`) was to fill.
         slot: u32,

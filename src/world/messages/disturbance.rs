@@ -183,49 +183,49 @@ pub enum Disturbance {
         missing: bool,
     },
 
-    // Variants from the first release, kept for library users. The components' own enums now define these faults.
-    /// Alias of [`EtcdDisturbance::SlowDisk`].
+    // The variants below duplicate the components' own fault enums, and are kept for library users.
+    /// Sets a minimum fsync latency for an etcd member's disk. Same as [`EtcdDisturbance::SlowDisk`].
     SlowDisk { master: MasterId, fsync: Span },
-    /// Alias of [`EtcdDisturbance::CutFromLeader`].
+    /// Cuts the network path between an etcd member and the leader. Same as [`EtcdDisturbance::CutFromLeader`].
     CutFromLeader(MasterId),
-    /// Alias of [`EtcdDisturbance::MendPaths`].
+    /// Reconnects an etcd member that was cut off from the leader. Same as [`EtcdDisturbance::MendPaths`].
     MendPaths(MasterId),
-    /// Alias of [`EtcdDisturbance::CorruptMember`].
+    /// Corrupts or repairs an etcd member's data. Same as [`EtcdDisturbance::CorruptMember`].
     CorruptMember { master: MasterId, corrupt: bool },
-    /// Alias of [`ApiDisturbance::EtcdFull`].
+    /// Raises or disarms etcd's NOSPACE alarm. Same as [`ApiDisturbance::EtcdFull`].
     EtcdFull { full: bool },
-    /// Alias of [`ApiDisturbance::BalancerLags`].
+    /// Delays the API load balancer's target changes. Same as [`ApiDisturbance::BalancerLags`].
     BalancerLags(Span),
-    /// Alias of [`ApiDisturbance::Overload`].
+    /// Makes each write to an API server wait. Same as [`ApiDisturbance::Overload`].
     Overload { master: MasterId, wait: Span },
-    /// Alias of [`ApiDisturbance::BalancerFlaps`].
+    /// Makes the load balancer's health checks of an API server flap. Same as [`ApiDisturbance::BalancerFlaps`].
     BalancerFlaps { master: MasterId, turns: Option<(Span, Span)> },
-    /// Alias of [`KubeletDisturbance::Restart`].
+    /// Restarts a node's kubelet. Same as [`KubeletDisturbance::Restart`].
     RestartKubelet(NodeId),
-    /// Alias of [`KubeletDisturbance::CrashSandbox`].
+    /// Kills a pod's sandbox (pause) process. Same as [`KubeletDisturbance::CrashSandbox`].
     CrashSandbox(PodId),
-    /// Alias of [`KubeletDisturbance::ContainersEnd`].
+    /// Makes containers crash after each start. Same as [`KubeletDisturbance::ContainersEnd`].
     ContainersEnd { whom: CrashTarget, after: Span, at_once: bool },
-    /// Alias of [`KubeletDisturbance::ContainersLive`].
+    /// Stops containers from crashing after each start. Same as [`KubeletDisturbance::ContainersLive`].
     ContainersLive(CrashTarget),
-    /// Alias of [`KubeletDisturbance::RegistryIs`].
+    /// Makes the image registry slow, unavailable or healthy. Same as [`KubeletDisturbance::RegistryIs`].
     RegistryIs(Registry),
-    /// Alias of [`CloudDisturbance::Trouble`].
+    /// Starts a cloud problem that prevents instance launches. Same as [`CloudDisturbance::Trouble`].
     CloudTrouble(LaunchProblem),
-    /// Alias of [`CloudDisturbance::Mends`].
+    /// Ends a cloud problem that prevents instance launches. Same as [`CloudDisturbance::Mends`].
     CloudMends(LaunchProblem),
-    /// Alias of [`CloudDisturbance::FlawedImage`].
+    /// Adds or removes a defect in a node group's machine image. Same as [`CloudDisturbance::FlawedImage`].
     FlawedImage { pool: Option<PoolId>, flaw: InstanceDefect, is: bool },
-    /// Alias of [`CloudDisturbance::HangBoot`].
+    /// Makes an instance's current or next boot hang. Same as [`CloudDisturbance::HangBoot`].
     HangBoot(NodeId),
-    /// Alias of [`CloudDisturbance::MendBoot`].
+    /// Ends the fault that makes an instance's boot hang. Same as [`CloudDisturbance::MendBoot`].
     MendBoot(NodeId),
-    /// Alias of [`CloudDisturbance::Flap`].
+    /// Makes a node's network link go down and up repeatedly. Same as [`CloudDisturbance::Flap`].
     Flap { node: NodeId, down: Span, up: Span },
-    /// Alias of [`CloudDisturbance::MendFlap`].
+    /// Stops a node's network link from flapping. Same as [`CloudDisturbance::MendFlap`].
     MendFlap(NodeId),
-    /// Alias of [`TrafficDisturbance::Deaf`].
+    /// Starts or ends a fault in which a workload's new processes do not listen. Same as [`TrafficDisturbance::Deaf`].
     Deaf { app: AppId, is: bool },
-    /// Alias of [`TrafficDisturbance::Dns`].
+    /// Starts or ends a cluster DNS outage. Same as [`TrafficDisturbance::Dns`].
     Dns { answers: bool },
 }

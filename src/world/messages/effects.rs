@@ -48,7 +48,7 @@ pub struct Ctx<'a> {
     pub runtimes: &'a Runtimes,
     /// Where external load balancers send new connections.
     pub targets: &'a LbTargets,
-    /// Output buffers of the step.
+    /// Collects the component's outputs: scheduled events, API writes, notifications and trace events.
     pub out: &'a mut Effects,
 }
 
@@ -59,9 +59,9 @@ pub struct Effects {
     pub queue: Queue<Event>,
     /// Trace events for observers, in order.
     pub facts: Vec<Fact>,
-    /// API write requests, submitted when the step ends.
+    /// API write requests, submitted once the current event has been handled.
     pub requests: Vec<Request>,
-    /// Notifications to other components, delivered without delay when the step ends.
+    /// Notifications to other components, delivered without simulated delay once the current event has been handled.
     pub notices: Vec<Notice>,
 }
 
@@ -90,21 +90,21 @@ pub enum ReplyPolicy {
 /// The recipient of an API response, which arrives as one of that component's events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReplyTo {
-    /// Delivered as `KubeletEvent::Answer { node, token, result }`.
+    /// A kubelet sent the request, and gets the result as a `KubeletEvent::Answer`.
     Kubelet {
         /// The kubelet's node.
         node: NodeId,
         /// Chosen by the kubelet to match the response to its request.
         token: u32,
     },
-    /// Delivered as `ControllersEvent::Answer { master, token, result }`.
+    /// The controller manager sent the request, and gets the result as a `ControllersEvent::Answer`.
     Controllers {
         /// The controller manager's control-plane node.
         master: MasterId,
         /// Chosen by the controller manager to match the response to its request.
         token: u32,
     },
-    /// Delivered as `SchedulerEvent::Answer { master, token, result }`.
+    /// The scheduler sent the request, and gets the result as a `SchedulerEvent::Answer`.
     Scheduler {
         /// The scheduler's control-plane node.
         master: MasterId,
@@ -133,10 +133,10 @@ pub enum Notice {
     ContainerExited(PodId),
     /// A pod's IP address now responds differently. `World` updates the serving table, then notifies other components.
     Serves(PodId, Serving),
-    /// kube-proxy updated a node's kernel rules from the first EndpointSlice revision to the second. The first is 0 if
-    /// the node had no rules. `World` records this in the rules table.
+    /// kube-proxy updated a node's kernel rules. Holds the node, the previous EndpointSlice revision (0 if the node had
+    /// no rules) and the new revision.
     Rules(NodeId, Revision, Revision),
-    /// An ingress controller pod updated its routes from the first EndpointSlice revision to the second.
+    /// An ingress controller updated its routes. Holds its pod, the previous EndpointSlice revision and the new one.
     Routes(PodId, Revision, Revision),
     /// The targets of a workload's external load balancer changed.
     TargetsChanged(AppId),

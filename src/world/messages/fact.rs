@@ -276,8 +276,8 @@ pub enum Fact {
     /// Of the `in_rotation` servers behind the API load balancer, `answering` would serve a new request. Servers that
     /// the load balancer would skip by retrying on another server are not counted.
     ApiServes { answering: u32, in_rotation: u32 },
-    /// A long-lived API client gained or lost service, meaning that it is connected and its writes are stored. Kubelets
-    /// and kube-proxies still count as served during an etcd outage of less than 5 s, which does not affect them.
+    /// A long-lived API client became able (`served`) or unable to use the API: to connect and have its writes stored.
+    /// An etcd outage of less than 5 s does not count for kubelets and kube-proxies, which it does not affect.
     ClientServed { client: ClientKind, served: bool },
     /// A client's request to the API failed.
     ApiFailed { error: ApiError },

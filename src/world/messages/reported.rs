@@ -225,13 +225,13 @@ impl<'a> ReportedState<'a> {
     }
     /// The desired number of pods of a workload.
     pub fn pods_wanted(&self, app: AppId) -> u32 {
-        let asked = &self.spec.apps[app];
-        if asked.keeper == PodController::Nobody {
+        let workload = &self.spec.apps[app];
+        if workload.keeper == PodController::Nobody {
             // Bare pods have no controller with a desired replica count, so count their live pods instead.
             let live = |pod: &&PodId| self.store.pods().now(**pod).is_live();
             return self.store.pods_of(app).iter().filter(live).count() as u32;
         }
-        if !asked.is_daemon() {
+        if !workload.is_daemon() {
             return self.store.deployments().now(app).replicas;
         }
         let suits = |(node, machine): &(NodeId, &Instance)| {

@@ -165,7 +165,7 @@ pub struct ServiceBalancerSpec {
 }
 
 impl ServiceBalancerSpec {
-    /// How many connection attempts to targets can time out before a client with the timeout `patience` gives up.
+    /// Returns how many connect timeouts of the load balancer fit into a client's request timeout (`patience`).
     pub fn silences(&self, patience: Span) -> u64 {
         match self.next_tries {
             0 => 0,

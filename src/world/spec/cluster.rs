@@ -50,7 +50,7 @@ impl ControlPlaneSpec {
     /// The etcd version installed on a control-plane node of this Kubernetes version.
     pub fn etcd_of(&self, version: Version) -> Version {
         let mut planned = self.hops.iter().copied().chain([(self.to, self.etcd.to)]);
-        // Fall back to the same minor version: a custom upgrade procedure may install an unplanned patch release.
+        // A custom upgrade may install an unplanned patch release, so fall back to a release of the same minor version.
         let same_minor =
             planned.clone().find(|(known, _)| known.minor == version.minor && version.minor != self.from.minor);
         planned.find(|(known, _)| *known == version).or(same_minor).map_or(self.etcd.from, |(_, etcd)| etcd)
@@ -82,7 +82,7 @@ pub struct EtcdSpec {
 /// `kube-apiserver` flags and start-up.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ApiServerSpec {
-    /// `--shutdown-delay-duration`.
+    /// `--shutdown-delay-duration`: how long the API server keeps serving after SIGTERM.
     pub shutdown_delay: Span,
     /// Time from process start until the server listens.
     pub listen: Dist,
@@ -180,7 +180,7 @@ pub enum Eviction {
 /// `kube-controller-manager` flags. A field that is `None` uses the version's default.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ControllersSpec {
-    /// `--node-monitor-grace-period`.
+    /// `--node-monitor-grace-period`: how long a node may send no heartbeat before it is marked Unknown.
     pub node_monitor_grace: Option<Span>,
     /// `--node-monitor-period`.
     pub node_monitor_period: Span,

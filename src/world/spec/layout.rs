@@ -105,7 +105,7 @@ pub(crate) struct WorkloadLayout {
     /// The annotation `cluster-autoscaler.kubernetes.io/safe-to-evict`.
     pub(crate) safe_to_evict: Option<bool>,
     pub(crate) rules: PodSchedulingRules,
-    /// Some workload's affinity or topology spread counts these pods, so binding one may unblock a Pending pod.
+    /// Whether binding a pod of this workload can make a Pending pod schedulable, through affinity or topology spread.
     pub(crate) may_unblock_pending_pods: bool,
     /// The pods that exist at the start: by ordinal for a StatefulSet, otherwise the unhealthy ones first.
     pub(crate) pods: Vec<InitialPod>,
@@ -241,8 +241,8 @@ impl ClusterLayout {
             .node_profile(location)
             .and_then(|profile| profile.eligibility_by_class.get(self.workload_layout(app).eligibility_class));
         let declared = declared.copied().unwrap_or(NodeEligibility { selected: true, tolerated: untainted });
-        // A node that is hidden from the scheduler has no real labels. Treat it as selected by DaemonSets that run on
-        // every node, because it needs its network plugin and kube-proxy.
+        // A node hidden from the scheduler has no real labels, but still needs its network plugin and kube-proxy. So
+        // DaemonSets that run on every node select it regardless.
         let selected = declared.selected || everywhere && !self.is_visible_to_scheduler(spec, location.pool);
         NodeEligibility {
             selected: selected && workload.suits(location.pool, open),

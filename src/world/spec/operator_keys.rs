@@ -1,5 +1,5 @@
-//! The scenario keys of replicated applications and operators. Both the scenario reader and the cluster import use
-//! them, because product profiles (built-in settings) and facts files (user-supplied settings) set the same keys.
+//! The scenario file's settings for replicated applications and operators. The scenario reader and the cluster import
+//! share these definitions, because the import writes the same settings.
 
 use crate::base::Span;
 use crate::config::quantity::MAX_DURATION;

@@ -25,7 +25,7 @@ pub(crate) struct OperatorLayout {
 pub(crate) struct ReplicatedApp {
     /// The workload that represents the replicated application in reports.
     pub(crate) app: AppId,
-    /// The workloads whose pods hold data, starting with `app`.
+    /// The workloads whose pods hold the application's data. The first is its main workload (field `app`).
     pub(crate) members: Vec<AppId>,
     /// The workloads whose pods vote, so a majority of those pods must be up. Empty if no majority is needed.
     pub(crate) voters: Vec<AppId>,
@@ -102,7 +102,7 @@ pub(crate) enum OperatorPdbPolicy {
 pub(crate) enum LastVolumeCopyPolicy {
     /// The cordoned node's PDB stays until the volume has a healthy copy on another node.
     Block,
-    /// The volume's last healthy copy is moved to another node before the cordoned node's PDB is removed.
+    /// The operator moves the volume's last healthy copy off the cordoned node, and then allows the node to be drained.
     Move,
     /// Every volume copy on a cordoned node is moved before its PDB is removed, not only a volume's last copy.
     MoveAll,
@@ -197,7 +197,7 @@ impl ReplicatedApp {
         self.leader.as_ref().map_or(PodsSelectedByService::All, |leader| leader.service)
     }
 
-    /// The number of members that hold each piece of data.
+    /// The number of pods that hold a copy of each piece of the application's data.
     pub(crate) fn data_copy_count(&self, spec: &Spec) -> u32 {
         let members = self.members.iter().map(|app| spec.apps[*app].replicas).sum();
         self.replication_factor.map_or(members, |copies| copies.min(members))

@@ -45,8 +45,8 @@ impl ClusterLayout {
         })
     }
 
-    /// Describes why an instance launch failed. [`LaunchFailure`] has no variant for a full subnet, so that case is reported
-    /// as [`LaunchFailure::Failed`] and detected here from the running `instances`.
+    /// Describes why an instance launch failed. [`LaunchFailure`] has no variant for a full subnet, so that case is
+    /// reported as [`LaunchFailure::Failed`] and detected here from the running `instances`.
     pub(crate) fn describe_launch_failure<'i, I>(&self, launch: &RefusedLaunch, instances: impl Fn() -> I) -> String
     where
         I: Iterator<Item = &'i Instance>,

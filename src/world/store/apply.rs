@@ -229,7 +229,8 @@ impl Store {
             }
             DeliveryChange::Weigh { set, percent } => {
                 self.routes.change(app, at, |route| route.weight = Some((set, percent)));
-                // Mark the endpoints as changed, so that their watchers also pick up the new traffic weights.
+                // Report each of the workload's endpoints as changed, so that proxies also pick up the new traffic
+                // weights.
                 for pod in self.pods_by_app[app].clone() {
                     self.record_change(ModifiedObject::Endpoint(pod));
                 }

@@ -171,35 +171,35 @@ pub enum Change {
         /// Whether the node has the NoExecute taint.
         no_execute: bool,
     },
-    /// Operator: cordons or uncordons a node.
+    /// Upgrade tool or autoscaler: cordons or uncordons a node.
     Cordon {
         /// The node to cordon or uncordon.
         node: NodeId,
         /// The new value of `spec.unschedulable`.
         unschedulable: bool,
     },
-    /// Operator: adds or removes the PreferNoSchedule taint that kOps puts on nodes it will replace.
+    /// Upgrade tool: adds or removes the PreferNoSchedule taint that kOps puts on nodes it will replace.
     PreferNoSchedule {
         /// The node to taint or untaint.
         node: NodeId,
         /// True adds the taint, false removes it.
         tainted: bool,
     },
-    /// Operator: adds or removes the label that excludes a node from external load balancers.
+    /// Upgrade tool: adds or removes the label that excludes a node from external load balancers.
     ExcludeFromBalancers {
         /// The node to label or unlabel.
         node: NodeId,
         /// True adds the label, false removes it.
         excluded: bool,
     },
-    /// Operator: adds or removes the `node.kubernetes.io/out-of-service` taint.
+    /// Upgrade tool or administrator: adds or removes the `node.kubernetes.io/out-of-service` taint.
     OutOfService {
         /// The node to taint or untaint.
         node: NodeId,
         /// True adds the taint, false removes it.
         tainted: bool,
     },
-    /// Operator, cloud controller: deletes the Node object.
+    /// Upgrade tool or cloud controller manager: deletes the Node object.
     DeleteNode {
         /// The Node object to delete.
         node: NodeId,

@@ -173,7 +173,7 @@ mod tests {
         assert!(store.apply(&Change::DeletePod { pod, grace: None }, Time::ZERO).is_ok());
     }
 
-    /// Source: KEP-3017, enabled by default from 1.27.
+    /// Source: KEP-3017 (`unhealthyPodEvictionPolicy`), enabled by default from 1.27.
     #[test]
     fn always_allow_lets_an_unready_pod_be_evicted_from_1_27() {
         let (mut store, pod) = store_with_pdbs(&[UnhealthyEviction::AlwaysAllow], 0, false);

@@ -1,4 +1,4 @@
-//! Unhealthy pods and ResourceQuotas: the parts of the scenario's layout that affect new pods.
+//! How unhealthy initial pods and ResourceQuotas affect the pods that are created during a run.
 
 use std::sync::Arc;
 

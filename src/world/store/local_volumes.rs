@@ -50,7 +50,7 @@ impl Store {
 
     fn local_volume_index(&self, pod: PodId) -> (AppId, usize) {
         let app = self.pods.app(pod);
-        // Skip the ordinal lookup unless there are several volumes. Most workloads have none.
+        // Look up the pod's StatefulSet ordinal only if its workload has several local volumes. Most have none.
         let index = if self.local_volumes[app].len() > 1 { self.index_of(pod).unwrap_or(0) } else { 0 };
         (app, index as usize)
     }

@@ -72,8 +72,8 @@ impl ChangeLog {
             self.dropped_entries += 1;
             self.last_dropped_revision = Revision(entry.revision.into());
         }
-        let place = self.dropped_entries + self.entries.len() as u32;
-        let newest = LogEntryRef { position: place, revision };
+        let index = self.dropped_entries + self.entries.len() as u32;
+        let newest = LogEntryRef { position: index, revision };
         let older = node.map_or(LogEntryRef::NONE, |node| std::mem::replace(&mut self.newest_by_node[node], newest));
         push_to_bounded_queue(
             &mut self.entries,
@@ -150,7 +150,7 @@ fn suffix_where<T>(items: &VecDeque<T>, is_new: impl Fn(&T) -> bool) -> impl Ite
         step /= 2;
         start -= if goes_back(start, step) { step } else { 0 };
     }
-    (start..items.len()).map(|place| &items[place])
+    (start..items.len()).map(|index| &items[index])
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! The API object store: the state committed to etcd, plus recent history for watchers that lag behind.
 //!
-//! Components read it at their own watch cursor ([`VersionedObjects::at`]). Only admission of writes (this module's `apply`)
-//! reads the latest state.
+//! Components read it at their own watch cursor ([`VersionedObjects::at`]). Only admission of writes (this module's
+//! `apply`) reads the latest state.
 
 mod apply;
 mod change;
@@ -135,18 +135,19 @@ impl Store {
             budget.apps.iter().for_each(|app| budgets_of[*app].push(BudgetId::from_index(index)));
         }
         budgets_of.iter_mut().for_each(Vec::dedup);
-        for (app, asked) in spec.apps.entries() {
-            let name = Name::new(&asked.name);
-            store.pods.add_workload(name, asked.grace);
-            let set = store.add_replica_set(ReplicaSetObject { app, template: 0, replicas: asked.replicas });
-            let deployment = DeploymentObject { replicas: asked.replicas, template: 0, sets: vec![set], stalls: false };
+        for (app, workload) in spec.apps.entries() {
+            let name = Name::new(&workload.name);
+            store.pods.add_workload(name, workload.grace);
+            let set = store.add_replica_set(ReplicaSetObject { app, template: 0, replicas: workload.replicas });
+            let deployment =
+                DeploymentObject { replicas: workload.replicas, template: 0, sets: vec![set], stalls: false };
             store.deployments.create(deployment, Revision(1));
             store.routes.create(RouteObject::default(), Revision(1));
             store.pods_by_app.push(Vec::new());
             let budgets = budgets_of[app].as_slice().into();
-            let stateful = asked.is_stateful();
-            let of_zone = asked.volume.filter(|volume| !volume.on_node);
-            let count = of_zone.map_or(0, |_| if stateful { asked.replicas } else { 1 });
+            let stateful = workload.is_stateful();
+            let of_zone = workload.volume.filter(|volume| !volume.on_node);
+            let count = of_zone.map_or(0, |_| if stateful { workload.replicas } else { 1 });
             let volumes = (0..count).map(|_| store.volumes.push(VolumeObject::default())).min();
             store.workload_infos.push(WorkloadInfo { stateful, first_volume: volumes, pdbs: budgets, pods_created: 0 });
         }

@@ -41,8 +41,8 @@ impl Store {
         is_relabelled
     }
 
-    /// Whether drains evict the pods of `app` even if it is simulated as a DaemonSet. This holds if an operator manages
-    /// its PDBs, because the real pods then belong to the operator.
+    /// Whether a drain evicts the pods of `app` although it is simulated as a DaemonSet. True if an operator manages
+    /// their PDBs: in the real cluster, the operator owns those pods, not a DaemonSet.
     pub(crate) fn drains_evict_daemon_set(&self, app: AppId) -> bool {
         self.layout.operators.pdb_of(app) != OperatorPdbPolicy::None
     }

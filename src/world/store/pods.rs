@@ -35,7 +35,8 @@ struct WorkloadInfo {
     grace_period: Span,
 }
 
-/// A pod's deletion request. Also holds the pod's node, because `PodSlot` reuses that field to point here.
+/// A pod's deletion request. It also holds the pod's node id, because a deleted pod's `node_or_deletion_index` no
+/// longer does.
 #[derive(Clone, Copy, Debug)]
 struct DeletionRequest {
     requested_at: Time,
@@ -43,7 +44,7 @@ struct DeletionRequest {
     node: u32,
 }
 
-/// The 12 bytes kept for every pod ever created: its ReplicaSet, sequence number, and storage index or node.
+/// What is kept of every pod ever created, in 12 bytes: its ReplicaSet, its sequence number and where its state is.
 #[derive(Clone, Copy, Debug)]
 struct PodIdentity {
     set: SetId,
@@ -51,8 +52,8 @@ struct PodIdentity {
     slot_or_node: PodSlotIndexOrNodeId,
 }
 
-/// The storage index of a pod's full state (`PodSlot`). Once that state is freed, this instead holds the id of the
-/// pod's node, with `POD_STATE_FREED_BIT` set.
+/// The index of a pod's state in `Pods::slots`. Once that state is freed: the pod's node id, plus
+/// `POD_STATE_FREED_BIT`.
 #[derive(Clone, Copy, Debug)]
 struct PodSlotIndexOrNodeId(u32);
 
@@ -135,19 +136,19 @@ impl Pods {
             ready: false,
             deletion_state: DeletionState::NotRequested,
         };
-        let place = self.slots.put(slot);
-        debug_assert!(place < POD_STATE_FREED_BIT, "too many pods: the simulator supports fewer than 2^31 at a time");
-        self.identities.push(PodIdentity { set, ordinal, slot_or_node: PodSlotIndexOrNodeId(place) })
+        let index = self.slots.put(slot);
+        debug_assert!(index < POD_STATE_FREED_BIT, "too many pods: the simulator supports fewer than 2^31 at a time");
+        self.identities.push(PodIdentity { set, ordinal, slot_or_node: PodSlotIndexOrNodeId(index) })
     }
 
     /// Changes a pod at revision `revision`. Its old state stays readable at earlier revisions. The workload,
     /// ReplicaSet, ordinal and creation time are immutable, and a deletion request cannot be withdrawn.
     pub(super) fn update_pod(&mut self, pod: PodId, revision: Revision, change: impl FnOnce(&mut PodObject)) {
-        let Some(place) = self.save_undo_entry(pod, revision) else { return };
-        let mut object = self.build_pod_object(pod, &self.slots[place], self.deletion_request(place));
+        let Some(index) = self.save_undo_entry(pod, revision) else { return };
+        let mut object = self.build_pod_object(pod, &self.slots[index], self.deletion_request(index));
         change(&mut object);
         let node = object.node.map_or(UNBOUND_NODE_ID, |node| node.0);
-        let slot = &mut self.slots[place];
+        let slot = &mut self.slots[index];
         let leaving =
             object.deleting.map(|since| DeletionRequest { requested_at: since, grace_period: object.grace, node });
         slot.node_or_deletion_index = match leaving {
@@ -174,24 +175,24 @@ impl Pods {
     }
 
     pub(super) fn set_endpoint(&mut self, pod: PodId, revision: Revision, endpoint: Endpoint) {
-        if let Some(place) = self.save_undo_entry(pod, revision) {
-            self.slots[place].endpoint = endpoint;
+        if let Some(index) = self.save_undo_entry(pod, revision) {
+            self.slots[index].endpoint = endpoint;
         }
     }
 
-    /// Saves a pod's state in the undo log before a change at revision `revision`. Returns the index of the stored
-    /// state to modify, or `None` if that state was freed.
+    /// Saves the pod's current state in the undo log, before it is changed at `revision`. Returns the index of the
+    /// pod's entry in `slots`, or `None` if the pod was removed and its entry freed.
     fn save_undo_entry(&mut self, pod: PodId, revision: Revision) -> Option<u32> {
-        let place = self.slot_index(pod)?;
-        if self.slots[place].written_revision < revision_as_u32(revision) {
+        let index = self.slot_index(pod)?;
+        if self.slots[index].written_revision < revision_as_u32(revision) {
             if self.undo_log.len() == MAX_RETAINED_OLD_VERSIONS {
                 self.drop_oldest_undo_entry();
-                // Return `None` if dropping the oldest undo entry has just freed this pod's stored state.
+                // Dropping the oldest undo entry may have freed this very pod's state, so check again that it exists.
                 self.slot_index(pod)?;
             }
             let position = self.dropped_undo_entries + self.undo_log.len() as u32;
-            let leaving = self.deletion_request(place);
-            let slot = &mut self.slots[place];
+            let leaving = self.deletion_request(index);
+            let slot = &mut self.slots[index];
             push_to_bounded_queue(
                 &mut self.undo_log,
                 MAX_RETAINED_OLD_VERSIONS,
@@ -199,7 +200,7 @@ impl Pods {
             );
             (slot.written_revision, slot.previous_index) = (revision_as_u32(revision), position);
         }
-        Some(place)
+        Some(index)
     }
 
     /// Drops the oldest undo entry. If it was a removed pod's last one, also frees that pod's stored state.
@@ -210,16 +211,16 @@ impl Pods {
         if !went {
             return;
         }
-        let Some(place) = self.slot_index(pod) else { return };
-        let slot = self.slots[place];
+        let Some(index) = self.slot_index(pod) else { return };
+        let slot = self.slots[index];
         if slot.deletion_state.is_removed() && slot.endpoint == Endpoint::Absent && slot.previous_index == position {
-            let leaving = self.deletion_request(place);
+            let leaving = self.deletion_request(index);
             if leaving.is_some() {
                 self.deletion_requests.free(slot.node_or_deletion_index);
             }
             let node = leaving.map_or(slot.node_or_deletion_index, |leaving| leaving.node);
             self.identities[pod].slot_or_node = PodSlotIndexOrNodeId(POD_STATE_FREED_BIT | node);
-            self.slots.free(place);
+            self.slots.free(index);
         }
     }
 
@@ -227,14 +228,14 @@ impl Pods {
     #[inline(always)]
     pub fn now(&self, pod: PodId) -> PodObject {
         match self.slot_index(pod) {
-            Some(place) => self.build_pod_object(pod, &self.slots[place], self.deletion_request(place)),
+            Some(index) => self.build_pod_object(pod, &self.slots[index], self.deletion_request(index)),
             None => self.freed_pod_object(pod),
         }
     }
     /// The revision that last changed a pod or its endpoint. `None` if the pod was removed so long ago that its state
     /// was freed.
     pub fn since(&self, pod: PodId) -> Option<Revision> {
-        self.slot_index(pod).map(|place| Revision(u64::from(self.slots[place].written_revision)))
+        self.slot_index(pod).map(|index| Revision(u64::from(self.slots[index].written_revision)))
     }
     /// A pod's previous state, if it is still in the undo log.
     pub fn before(&self, pod: PodId) -> Option<PodObject> {
@@ -243,10 +244,10 @@ impl Pods {
     /// A pod's state as of revision `cursor`, or `None` if the pod did not exist yet.
     #[inline(always)]
     pub fn at(&self, pod: PodId, cursor: Revision) -> Option<PodObject> {
-        let Some(place) = self.slot_index(pod) else { return Some(self.freed_pod_object(pod)) };
-        let (slot, leaving) = match &self.slots[place] {
-            slot if slot.written_revision <= revision_as_u32(cursor) => (slot, self.deletion_request(place)),
-            _ => self.undo_entry_at(place, cursor).map(|old| (&old.slot, old.deletion))?,
+        let Some(index) = self.slot_index(pod) else { return Some(self.freed_pod_object(pod)) };
+        let (slot, leaving) = match &self.slots[index] {
+            slot if slot.written_revision <= revision_as_u32(cursor) => (slot, self.deletion_request(index)),
+            _ => self.undo_entry_at(index, cursor).map(|old| (&old.slot, old.deletion))?,
         };
         Some(self.build_pod_object(pod, slot, leaving))
     }
@@ -256,14 +257,14 @@ impl Pods {
     }
     /// A pod's current EndpointSlice state.
     pub fn endpoint(&self, pod: PodId) -> Endpoint {
-        self.slot_index(pod).map_or(Endpoint::Absent, |place| self.slots[place].endpoint)
+        self.slot_index(pod).map_or(Endpoint::Absent, |index| self.slots[index].endpoint)
     }
     /// A pod's EndpointSlice state as of revision `cursor`.
     #[inline]
     pub fn endpoint_at(&self, pod: PodId, cursor: Revision) -> Endpoint {
         match self.slot_index(pod) {
-            Some(place) if self.slots[place].written_revision <= revision_as_u32(cursor) => self.slots[place].endpoint,
-            Some(place) => self.undo_entry_at(place, cursor).map_or(Endpoint::Absent, |old| old.slot.endpoint),
+            Some(index) if self.slots[index].written_revision <= revision_as_u32(cursor) => self.slots[index].endpoint,
+            Some(index) => self.undo_entry_at(index, cursor).map_or(Endpoint::Absent, |old| old.slot.endpoint),
             None => Endpoint::Absent,
         }
     }
@@ -272,7 +273,7 @@ impl Pods {
     pub fn app(&self, pod: PodId) -> AppId {
         self.app_by_set[self.identities[pod].set]
     }
-    /// A pod's stable name, `app/ordinal`, which keys its random samples.
+    /// Returns the pod's name for seeding random samples, which is derived from its workload and sequence number.
     #[inline]
     pub fn name(&self, pod: PodId) -> Name {
         self.apps[self.app(pod)].name.part(u64::from(self.identities[pod].ordinal))
@@ -292,8 +293,8 @@ impl Pods {
 
     #[inline(always)]
     fn slot_index(&self, pod: PodId) -> Option<u32> {
-        let PodSlotIndexOrNodeId(place) = self.identities[pod].slot_or_node;
-        (place & POD_STATE_FREED_BIT == 0).then_some(place)
+        let PodSlotIndexOrNodeId(index) = self.identities[pod].slot_or_node;
+        (index & POD_STATE_FREED_BIT == 0).then_some(index)
     }
 
     /// Searches the undo log for a pod's newest saved state that was written at or before `revision`. `slot_index` is
@@ -339,8 +340,8 @@ impl Pods {
     /// Reconstructs a removed pod whose full state is no longer stored. Its timestamps are unknown and set to zero.
     #[cold]
     fn freed_pod_object(&self, pod: PodId) -> PodObject {
-        let PodIdentity { set, ordinal, slot_or_node: PodSlotIndexOrNodeId(place) } = self.identities[pod];
-        let node = place & !POD_STATE_FREED_BIT;
+        let PodIdentity { set, ordinal, slot_or_node: PodSlotIndexOrNodeId(index) } = self.identities[pod];
+        let node = index & !POD_STATE_FREED_BIT;
         PodObject {
             app: self.app_by_set[set],
             set,
@@ -391,13 +392,13 @@ mod tests {
         let mut pods = empty_pod_storage();
         let pod = pods.create_pod(SetId(0), 0, Time::ZERO, Revision(2));
         assert_eq!((pods.now(pod).grace, pods.now(pod).deleting), (Span::secs(30), None));
-        let asked = Time::ZERO + Span::secs(5);
-        pods.update_pod(pod, Revision(4), |pod| (pod.deleting, pod.grace) = (Some(asked), Span::secs(1)));
+        let workload = Time::ZERO + Span::secs(5);
+        pods.update_pod(pod, Revision(4), |pod| (pod.deleting, pod.grace) = (Some(workload), Span::secs(1)));
         pods.update_pod(pod, Revision(6), |pod| pod.grace = Span::ZERO);
         let known = |at| pods.at(pod, Revision(at)).map(|pod| (pod.deleting, pod.grace));
         assert_eq!(known(3), Some((None, Span::secs(30))));
-        assert_eq!(known(5), Some((Some(asked), Span::secs(1))));
-        assert_eq!(known(6), Some((Some(asked), Span::ZERO)));
+        assert_eq!(known(5), Some((Some(workload), Span::secs(1))));
+        assert_eq!(known(6), Some((Some(workload), Span::ZERO)));
     }
 
     #[test]
@@ -437,15 +438,15 @@ mod tests {
             let pod = pods.create_pod(SetId(0), histories.len() as u32, now, Revision(at));
             return histories.push(vec![(at, pods.now(pod), Endpoint::Absent)]);
         }
-        // Pick one of the 40 newest pods, so that older ones stop changing.
-        let back = (random_bits >> 8) % 40;
-        let place = (histories.len() - 1).saturating_sub(back as usize);
-        let (pod, history) = (PodId(place as u32), &mut histories[place]);
+        // Modify only one of the 40 newest pods, so that older pods stop changing.
+        let age_rank = (random_bits >> 8) % 40;
+        let index = (histories.len() - 1).saturating_sub(age_rank as usize);
+        let (pod, history) = (PodId(index as u32), &mut histories[index]);
         let Some((_, mut object, mut endpoint)) = history.last().copied() else { return };
         match random_bits >> 16 & 7 {
-            0 => object.node = object.node.or(Some(NodeId(back as u32))),
+            0 => object.node = object.node.or(Some(NodeId(age_rank as u32))),
             1 => (object.ready, object.ready_since) = (!object.ready, now),
-            2 => (object.deleting, object.grace) = (object.deleting.or(Some(now)), Span::secs(back)),
+            2 => (object.deleting, object.grace) = (object.deleting.or(Some(now)), Span::secs(age_rank)),
             3 | 4 => object.gone = true,
             5 => endpoint = Endpoint::Ready,
             _ => endpoint = Endpoint::Absent,
@@ -468,8 +469,8 @@ mod tests {
                 apply_random_write(&mut pods, &mut told, at, crate::base::name::mix(seed ^ at));
             }
             proptest::prop_assert!(pods.slots.len() < told.len(), "places are used again");
-            for (place, history) in told.iter().enumerate() {
-                let pod = PodId(place as u32);
+            for (index, history) in told.iter().enumerate() {
+                let pod = PodId(index as u32);
                 for cursor in [last, last - 10, last - 1_000, last - MAX_RETAINED_OLD_VERSIONS as u64 / 2] {
                     let known = history.iter().rev().find(|(since, ..)| *since <= cursor);
                     let given_up = pods.since(pod).is_none();
@@ -481,7 +482,8 @@ mod tests {
                         Some((_, object, endpoint)) => {
                             proptest::prop_assert!(object.gone && *endpoint == Endpoint::Absent);
                             let now = pods.now(pod);
-                            proptest::prop_assert!(now.gone && now.node == object.node && now.ordinal == object.ordinal);
+                            proptest::prop_assert!(now.gone);
+                            proptest::prop_assert_eq!((now.node, now.ordinal), (object.node, object.ordinal));
                         }
                         None => proptest::prop_assert!(!given_up && pods.at(pod, Revision(cursor)).is_none()),
                     }

@@ -17,8 +17,7 @@ pub struct Heartbeat {
     pub phase: Time,
     /// Whether the kubelet is currently renewing the lease.
     pub beating: bool,
-    /// The time of the node's last Lease renewal, or a lower bound on it while the kubelet is still renewing
-    /// (`beating`).
+    /// The time of the node's last Lease renewal. While the kubelet keeps renewing, this is only a lower bound.
     pub mark: Time,
 }
 

@@ -92,7 +92,8 @@ impl AddressCaches {
                 backoff: INITIAL_DNS_BACKOFF,
             };
             cache.look_up_in_dns(spec, target);
-            // An initial client last queried DNS before the run, so periodic lookups start at a random offset.
+            // A client that exists at the start last queried DNS before the run, so its periodic lookups get a random
+            // offset.
             if ctx.now == Time::ZERO {
                 cache.earliest_lookup_at = match spec.refresh {
                     DnsCacheRefresh::OnDisconnect => Time::ZERO,
@@ -159,11 +160,11 @@ impl CachedAddresses {
                 if target.backends.is_name_unresolvable(target.app) { LossCause::Dns } else { LossCause::NoEndpoint };
             return ConnectOutcomes::always_failing((None, loss));
         }
-        let mut picks = ConnectOutcomes::default();
+        let mut outcomes = ConnectOutcomes::default();
         for (pod, _) in self.connected_by_pod.iter().filter(is_used) {
             let path = ConnectionPath { via: Some(target.node), pod: *pod };
-            picks.add_outcome_for_pod(path, 1.0 / count as f64, target.backends);
+            outcomes.add_outcome_for_pod(path, 1.0 / count as f64, target.backends);
         }
-        picks
+        outcomes
     }
 }

@@ -40,14 +40,14 @@ impl ClientAddressingState {
         app: AppId,
         requests_per_sec: f64,
         backends: &Backends,
-        views: &RoutingTables,
+        routing: &RoutingTables,
         ctx: &Ctx<'_>,
     ) {
         let Some(node) = client.location.node() else { return };
         match self {
             ClientAddressingState::DnsQueries(queries) => {
-                client.connect_outcomes.recompute_from_node(node, app, views, backends);
-                if let Some(rules) = views.node_endpoint_view(node, app) {
+                client.connect_outcomes.recompute_from_node(node, app, routing, backends);
+                if let Some(rules) = routing.node_endpoint_view(node, app) {
                     queries.apply_stale_conntrack(client, rules, requests_per_sec, backends, ctx);
                 }
             }

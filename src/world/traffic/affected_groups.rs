@@ -1,4 +1,4 @@
-//! Decides which cluster changes affect a group of identical clients. Only those update its request totals.
+//! Decides whether a change to a pod, node or kube-proxy rule can affect a client group. Unaffected groups are skipped.
 
 use super::backends::Backends;
 use super::batches::InFlightRequestBatch;
@@ -20,8 +20,8 @@ impl ClientGroup {
             || self.can_reach_pod(pod)
             || self.addressing.is_some()
     }
-    /// Whether request losses depend only on the endpoints in the clients' kube-proxy rules, and not on earlier
-    /// requests. If so, loss probabilities need no recomputing while those endpoints are unchanged.
+    /// Whether these clients' chances of losing a request depend only on the endpoints in their kube-proxy rules. If
+    /// so, the chances need no recomputing until those endpoints change.
     pub(super) fn depends_only_on_endpoints(&self, ctx: &Ctx<'_>) -> bool {
         let is_plain =
             self.proxy_tier.is_none() && self.mode == RequestMode::Aggregated && self.endpoint_sets.is_empty();
@@ -33,9 +33,9 @@ impl ClientGroup {
             && self.counted_until > Time::ZERO
             && !self.outcome_totals_changed
     }
-    /// Whether a kube-proxy sync affects these clients only if it changes how a load balancer's target node forwards
-    /// connections. This holds for external clients that open a new connection per request and are counted per time
-    /// interval, unless a proxying pod is involved or load balancer retries hide a failing pod.
+    /// Whether a kube-proxy sync matters to these clients only if it changes how a load balancer target node forwards.
+    /// True for external clients that open a connection per request and whose requests are counted per time interval.
+    /// False if a proxy pod is involved, or if load balancer retries hide a failing pod.
     pub(super) fn depends_only_on_lb_forwarding(&self, ctx: &Ctx<'_>) -> bool {
         let spec = &ctx.spec.groups[self.id];
         let is_plain =
@@ -55,8 +55,8 @@ impl ClientGroup {
         }) || self.proxy_tier.as_ref().is_some_and(|tier| tier.routes_to_backend(pod))
             || self.single_requests.any_in_flight_at_pod(pod)
     }
-    /// Whether any request sent during `interval` went to or through the pod. Uses a binary search if the requests
-    /// passed no proxying pod or load balancer node, because their per-pod list is then sorted by pod.
+    /// Whether any request of the batch went to or through the pod. A batch that passed no proxy pod and no load
+    /// balancer node lists its pods in sorted order, which allows a binary search.
     fn interval_has_requests_to(&self, interval: &InFlightRequestBatch, pod: PodId, periods: &EndpointPeriods) -> bool {
         match &interval.shares {
             TrafficSplit::PerPod(shares) => {

@@ -12,7 +12,7 @@ pub(super) struct ArrivalProcess {
     rate_since: Time,
     /// Offset of the first evenly spaced request from `rate_since`.
     first_arrival_offset: Span,
-    /// Number of request rate changes so far. Keys the random sample for `first_arrival_offset`.
+    /// Number of request rate changes so far. Seeds the random `first_arrival_offset` of the next rate.
     rate_changes: u64,
 }
 

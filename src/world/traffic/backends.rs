@@ -22,26 +22,24 @@ pub(super) struct Backends {
     nodes: IdVec<NodeId, NodeState>,
     nodes_by_pool: IdVec<PoolId, IdSet<NodeId>>,
     connected_nodes: IdSet<NodeId>,
-    /// Each workload's pods in state `Serving::Open`, in the order they opened. Tracked only for workloads whose pods
-    /// act as clients.
+    /// For each workload whose pods act as clients, the pods that accept connections, in the order that they began to.
     accepting_pods: IdVec<AppId, Option<Vec<PodId>>>,
     /// The targets of each load balancer that has clients.
     balancers: IdVec<AppId, Option<CopyOnWrite<BalancerTargets>>>,
-    /// Whether the CPUs shared by all hosts are contended.
+    /// Whether processes compete for CPU, in a cluster whose nodes all run on one physical machine.
     pub(super) cpus_contended: bool,
     pub(super) dns_down: bool,
     /// The workloads that serve cluster DNS, if none of their pods currently answers. Empty while DNS works.
     pub(super) stopped_dns: Vec<AppId>,
-    /// Whether any ReplicaSet seen so far returns errors, or a replicated application may do so.
+    /// Whether any pod may answer with an error: its template is faulty, or it belongs to a replicated application.
     pub(super) may_return_errors: bool,
     /// For each workload of a replicated application, which of its pods can currently serve requests.
     pub(super) availability: BTreeMap<AppId, ReplicaAvailability>,
-    /// Whether any ReplicaSet seen so far is slower than its workload's configured latency.
+    /// Whether any pod has been created from a faulty template that slows its responses.
     pub(super) has_slow_replica_set: bool,
     /// Whether any pod has ever been warming up or on a CPU-starved node.
     pub(super) has_had_slow_pod: bool,
-    /// For tests: keeps one request fraction per pod even for very large workloads, which normally share a single
-    /// fraction. The simulated request outcomes must be the same either way.
+    /// For tests: disables the optimization for workloads with thousands of pods. Results must be the same without it.
     pub(super) forces_per_pod_shares: bool,
 }
 
@@ -112,7 +110,6 @@ pub(super) struct ServingProfile {
     pub(super) error_fraction: f64,
     /// Multiplier on the workload's service time; 1 is normal.
     pub(super) slowdown_factor: u32,
-    /// Whether the pods' processes never start listening.
     pub(super) never_listens: bool,
 }
 
@@ -194,14 +191,14 @@ impl Backends {
     pub(super) fn add_new_nodes(&mut self, ctx: &Ctx<'_>) {
         while self.nodes.len() < ctx.net.len() {
             let node = NodeId::from_index(self.nodes.len());
-            let machine = NodeState { name: Name::default(), pool: None, host: ctx.net.host(node), pods: Vec::new() };
-            self.nodes.push(machine);
+            let state = NodeState { name: Name::default(), pool: None, host: ctx.net.host(node), pods: Vec::new() };
+            self.nodes.push(state);
             self.set_host_state(node, ctx.net.host(node));
         }
     }
     pub(super) fn set_node_identity(&mut self, node: NodeId, name: Name, pool: Option<PoolId>) {
-        let machine = &mut self.nodes[node];
-        (machine.name, machine.pool) = (name, pool);
+        let state = &mut self.nodes[node];
+        (state.name, state.pool) = (name, pool);
         if let Some(pool) = pool {
             self.nodes_by_pool.entry(pool, IdSet::default()).set_membership(node, true);
         }
@@ -212,7 +209,7 @@ impl Backends {
     /// Adds an entry for the pod if needed, and records the node that it is bound to.
     pub(super) fn track_pod(&mut self, pod: PodId, ctx: &Ctx<'_>) {
         self.add_new_nodes(ctx);
-        // Nothing to add: a pod whose IP address responds and whose node is known is already fully recorded.
+        // A pod that already has a sandbox and a recorded node needs no update.
         if self.pods.get(pod).is_some_and(|known| known.serving != Serving::Silent && known.node().is_some()) {
             return;
         }

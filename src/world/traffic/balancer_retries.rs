@@ -12,8 +12,8 @@ use crate::world::messages::fact::LossCause;
 use crate::world::spec::{ClientPlacement, Connections};
 
 impl ConnectFailureOdds {
-    /// Computes one load balancer target's probabilities of refusal and timeout. `target_fraction` is the fraction of
-    /// all connections that it gets, and `loss_fractions` are the fractions of all connections that fail on it.
+    /// Computes the probabilities that a connection to one load balancer target is refused and that it times out. Both
+    /// arguments are fractions of all connections: those that fail at the target, and those that are sent to it.
     pub(super) fn from_losses(loss_fractions: &[(LossRisk, f64)], target_fraction: f64) -> ConnectFailureOdds {
         let part = |silent: bool| {
             let loss_fractions =
@@ -45,33 +45,36 @@ impl BalancerRetryProbabilities {
     fn add_targets(&mut self, failure_odds: ConnectFailureOdds, count: usize) {
         let (columns, before, all) = (self.columns, self.target_count, self.target_count + count);
         let rows = (self.failure_probabilities.len() / columns).min(all + 1);
-        // Each round below assumes that exactly `new` of the tried load balancer targets are among those being added.
-        // `given` holds the failure probabilities under that assumption. `chance[n]` is the probability that the
-        // assumption holds when n targets are tried.
-        let mut given = self.failure_probabilities.clone();
+        // Each pass of the loop below assumes that exactly `new` of the tried targets are among the `count` added ones.
+        // `failure_given_new` holds the failure probabilities under that assumption.
+        // `chance[n]` is the probability that the assumption holds when n targets are tried.
+        let mut failure_given_new = self.failure_probabilities.clone();
         let mut chance = vec![0.0; rows];
         self.failure_probabilities.fill(0.0);
         for new in 0..rows.min(count + 1) {
-            // Among the first `chosen - 1` targets tried, `with_fewer` is the probability that `new - 1` are newly
-            // added ones, and `with_same` that `new` are.
-            let (mut with_fewer, mut with_same) = (0.0, 0.0);
+            // Hypergeometric recurrence: the probabilities that `new - 1` and `new` of the targets tried so far are
+            // added ones.
+            let (mut with_one_fewer, mut with_same) = (0.0, 0.0);
             for (chosen, chance) in chance.iter_mut().enumerate() {
                 let next_is_old = with_same * (before + new + 1).saturating_sub(chosen) as f64;
-                let next_is_new = with_fewer * (count + 1 - new) as f64;
+                let next_is_new = with_one_fewer * (count + 1 - new) as f64;
                 with_same = match (chosen, new) {
                     (0, 0) => 1.0,
                     _ => (next_is_old + next_is_new) / (all + 1 - chosen) as f64,
                 };
-                with_fewer = std::mem::replace(chance, with_same);
+                with_one_fewer = std::mem::replace(chance, with_same);
                 let row = chosen * columns..(chosen + 1) * columns;
-                row.for_each(|cell| self.failure_probabilities[cell] += given[cell] * with_same);
+                row.for_each(|cell| self.failure_probabilities[cell] += failure_given_new[cell] * with_same);
             }
             for cell in (columns..rows * columns).rev() {
-                let timed_out =
-                    if cell % columns > 0 { given[cell - columns - 1] * failure_odds.timed_out } else { 0.0 };
-                given[cell] = given[cell - columns] * failure_odds.refused + timed_out;
+                let timed_out = if cell % columns > 0 {
+                    failure_given_new[cell - columns - 1] * failure_odds.timed_out
+                } else {
+                    0.0
+                };
+                failure_given_new[cell] = failure_given_new[cell - columns] * failure_odds.refused + timed_out;
             }
-            given[..columns].fill(0.0);
+            failure_given_new[..columns].fill(0.0);
         }
         self.target_count = all;
     }
@@ -91,14 +94,14 @@ fn loss_probabilities(targets: &[(ConnectFailureOdds, usize)], tries: u32, max_t
     attempts.failure_probabilities[0] = 1.0;
     targets.iter().for_each(|(fails, count)| attempts.add_targets(*fails, *count));
     let failing: Vec<&[f64]> = attempts.failure_probabilities.chunks(columns).collect();
-    // The client waits through `patience` connect timeouts and gives up at the next. `given_up` is the probability that
-    // this happens at attempt `tried`; each attempt is equally likely to be the last.
-    let given_up = |tried: usize| failing[tried][patience + 1] * (patience + 1) as f64 / tried as f64;
-    let in_silence = |silent: usize| failing[tries][silent] * silent as f64 / tries as f64;
-    let silenced = (1..=tries).map(given_up).sum::<f64>() + (0..=patience).map(in_silence).sum::<f64>();
-    let refused =
-        (0..=patience).map(|silent| failing[tries][silent]).sum::<f64>() - (0..=patience).map(in_silence).sum::<f64>();
-    (refused.max(0.0), silenced)
+    // The probability that the client times out during attempt number `tried`, because that attempt is one more
+    // unanswered one than it can wait through. The unanswered attempts are equally likely to be in any position.
+    let gives_up_at = |tried: usize| failing[tried][patience + 1] * (patience + 1) as f64 / tried as f64;
+    let ends_unanswered = |silent: usize| failing[tries][silent] * silent as f64 / tries as f64;
+    let timed_out = (1..=tries).map(gives_up_at).sum::<f64>() + (0..=patience).map(ends_unanswered).sum::<f64>();
+    let refused = (0..=patience).map(|silent| failing[tries][silent]).sum::<f64>()
+        - (0..=patience).map(ends_unanswered).sum::<f64>();
+    (refused.max(0.0), timed_out)
 }
 
 impl ConnectOutcomes {
@@ -132,8 +135,8 @@ impl ConnectOutcomes {
 }
 
 impl ClientGroup {
-    /// Changes `outcome` from lost to resent for a refused or black-holed new connection, if the load balancer tries
-    /// another target before the client times out.
+    /// Returns `Resent` instead of `Lost` if a new connection failed, but the load balancer retries it on another
+    /// target before the client times out.
     pub(super) fn outcome_after_balancer_retry(&self, outcome: InFlightOutcome, ctx: &Ctx<'_>) -> InFlightOutcome {
         let spec = &ctx.spec.groups[self.id];
         let balancer = match (spec.place, spec.connections) {
@@ -213,8 +216,7 @@ mod tests {
     #[test]
     fn unresponsive_targets_lose_requests_when_the_client_times_out_first() {
         assert_loss_chances(&[HEALTHY_TARGET, UNRESPONSIVE_TARGET, HEALTHY_TARGET], 3, 0, (0.0, 1.0 / 3.0));
-        // One request in six tries both unresponsive targets first. It is lost, because the client can wait through
-        // only one connect timeout.
+        // A request times out if the load balancer tries both unresponsive targets first, which has a chance of 1 in 6.
         let two_of_four_unresponsive = [HEALTHY_TARGET, UNRESPONSIVE_TARGET, HEALTHY_TARGET, UNRESPONSIVE_TARGET];
         assert_loss_chances(&two_of_four_unresponsive, 3, 1, (0.0, 1.0 / 6.0));
         assert_loss_chances(&two_of_four_unresponsive, 3, 2, (0.0, 0.0));
@@ -224,11 +226,11 @@ mod tests {
     fn the_last_attempt_determines_the_loss_cause_when_all_attempts_fail() {
         assert_loss_chances(&[REFUSING_TARGET, REFUSING_TARGET], 3, 0, (1.0, 0.0));
         assert_loss_chances(&[UNRESPONSIVE_TARGET, UNRESPONSIVE_TARGET], 3, 5, (0.0, 1.0));
-        // The load balancer's two attempts are either a refusal followed by a timeout, or the reverse.
+        // Both targets are tried, in random order, so the last failure is equally often a refusal and a timeout.
         assert_loss_chances(&[REFUSING_TARGET, UNRESPONSIVE_TARGET], 2, 1, (0.5, 0.5));
     }
 
-    /// Every node can forward to the same bad pod, so each attempt fails independently.
+    /// A target node fails a third of its connections when one of three pods is bad, independently of other nodes.
     #[test]
     fn attempts_on_partly_failing_targets_fail_independently() {
         let third = ConnectFailureOdds { refused: 1.0 / 3.0, timed_out: 0.0 };

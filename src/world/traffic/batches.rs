@@ -19,7 +19,7 @@ pub(super) struct RequestBatch {
     pub(super) retries_left: u32,
     /// Whether this is a transparent resend by the client library, which does not count as an attempt.
     pub(super) is_resend: bool,
-    /// Whether the requests were sent while the CPUs shared by all hosts were contended.
+    /// Whether the requests were sent during CPU contention, which makes pods answer more slowly.
     pub(super) is_cpu_contended: bool,
 }
 
@@ -29,11 +29,10 @@ pub(super) struct InFlightRequestBatch {
     pub(super) requests: RequestBatch,
     /// How the requests of this time interval were distributed over pods.
     pub(super) shares: TrafficSplit,
-    /// The classes of equivalent load balancer targets that `shares` refers to.
+    /// The load balancer's target nodes, grouped by the pods that they forwarded to. `shares` refers to these groups.
     pub(super) target_classes: Option<Arc<[ForwardingClassSnapshot]>>,
-    /// Number of clients that sent the requests.
     pub(super) client_count: usize,
-    /// The fraction of the interval's requests that has not been interrupted.
+    /// The fraction of the batch's original requests that no pod or connection failure has interrupted.
     pub(super) uninterrupted_fraction: f64,
 }
 

@@ -27,7 +27,8 @@ pub(super) struct BusyConnectionDistribution {
 
 #[derive(Clone, Debug, PartialEq)]
 enum BusyTailProbabilities {
-    /// `tails[c]` is the probability of at least `c` busy connections; `prefix_sums[c]` is the sum of `tails[..c]`.
+    /// Exact probabilities: `tails[n]` that at least n connections are busy, and `prefix_sums[n]` the sum of
+    /// `tails[..n]`.
     Table {
         tails: Vec<f64>,
         prefix_sums: Vec<f64>,
@@ -81,12 +82,12 @@ impl BusyConnectionDistribution {
         };
         if share < NEGLIGIBLE_PROBABILITY { 0.0 } else { share }
     }
-    /// Returns the fraction of requests carried by the `connection_count` most recently used connections of a large
-    /// enough pool.
+    /// Returns the fraction of requests that an unbounded pool's `connection_count` most recently used connections
+    /// carry.
     ///
-    /// Position k in most-recently-used order is needed by requests that find at least k - 1 connections busy. Busy
-    /// connections swap positions, so they share the load equally. The result is close to Erlang's loss formula for an
-    /// ordered search: with one busy connection on average, 0.50, 0.32, 0.13, 0.04 against 0.50, 0.30, 0.14, 0.05.
+    /// A request needs the kth connection if it finds at least k - 1 busy, and busy connections share the load equally.
+    /// This is close to Erlang's loss formula: with one busy connection on average, the first four connections carry
+    /// 0.50, 0.32, 0.13 and 0.04 of the requests, against Erlang's 0.50, 0.30, 0.14 and 0.05.
     pub(super) fn request_share_of_recent_connections(&self, connection_count: u64) -> f64 {
         match &self.tail_probabilities {
             BusyTailProbabilities::Table { prefix_sums: sums, .. } => {
@@ -124,8 +125,8 @@ impl BusyConnectionDistribution {
     }
 }
 
-/// Returns, for each earlier request, the probability that it is one given client's and is still in flight. Returns
-/// `None` if more than `MAX_REQUESTS_MODELED_EXACTLY` earlier requests could still be in flight.
+/// With evenly spaced arrivals: for each earlier request, the probability that one given client sent it and is still
+/// waiting for it. `None` if more than `MAX_REQUESTS_MODELED_EXACTLY` requests can be in flight at once.
 fn earlier_request_in_flight_odds(
     arrival_gap: Span,
     client_fraction: f64,
@@ -135,8 +136,8 @@ fn earlier_request_in_flight_odds(
     let reach = (time.max_time_in_flight() + delay).as_nanos();
     let last = reach.checked_div(arrival_gap.as_nanos())?;
     let last = usize::try_from(last).ok().filter(|last| *last <= MAX_REQUESTS_MODELED_EXACTLY)?;
-    let held = |place: usize| {
-        let age = arrival_gap * place as u64;
+    let held = |index: usize| {
+        let age = arrival_gap * index as u64;
         client_fraction * if age < delay { 1.0 } else { time.fraction_in_flight_beyond(age - delay) }
     };
     Some((1..=last).map(held).collect())
@@ -230,8 +231,7 @@ mod tests {
         let service_time = Dist::Exponential { base: Span::ZERO, mean: Span::micros(900) };
         let law = busy_distribution(Arrivals::Poisson, 1_000, 1, service_time);
         assert!((law.new_connection_fraction(1) - (1.0 - libm::exp(-1.0))).abs() < 1e-9);
-        // By Erlang's loss formula at a load of 1 erlang, 1/2, 1/5 and 1/16 of requests overflow 1, 2 and 3
-        // connections.
+        // Erlang's loss formula gives the fraction of requests that find 1, 2 or 3 connections all busy, at 1 erlang.
         for (connections, overflow) in [(1, 0.5), (2, 0.2), (3, 0.0625)] {
             let carried = law.request_share_of_recent_connections(connections);
             assert!((1.0 - carried - overflow).abs() < 0.025, "{connections}: {carried}");

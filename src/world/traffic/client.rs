@@ -56,7 +56,7 @@ impl ClientLocation {
 }
 
 impl Client {
-    /// Whether the client's connection pool is reopening connections with no risk of losing a request.
+    /// Whether the client is reopening pooled connections, and none of its requests can fail meanwhile.
     pub(super) fn is_refilling_pool(&self) -> bool {
         self.contribution.is_refilling_pool
     }
@@ -75,10 +75,10 @@ impl Client {
         backends: &Backends,
     ) -> Cow<'_, ConnectOutcomes> {
         let Some(node) = self.location.node() else { return Cow::Borrowed(&self.connect_outcomes) };
-        let met = self.stale_conntrack.hit_fractions(from, to);
-        match met.is_empty() {
+        let misrouted = self.stale_conntrack.hit_fractions(from, to);
+        match misrouted.is_empty() {
             true => Cow::Borrowed(&self.connect_outcomes),
-            false => Cow::Owned(self.connect_outcomes.with_stale_conntrack(&met, node, backends)),
+            false => Cow::Owned(self.connect_outcomes.with_stale_conntrack(&misrouted, node, backends)),
         }
     }
     pub(super) fn record_stale_conntrack(&mut self, batch: &RequestBatch, attempts: f64) {
@@ -100,11 +100,11 @@ pub(super) struct ClientRequestOutcomes {
     pub(super) risks: Vec<LossRisk>,
     pub(super) all_requests_fail: bool,
     pub(super) can_connect: bool,
-    /// Whether the client's probability of losing a request changes with each request or over time. If so, it must be
-    /// recomputed for every time interval.
+    /// Whether the client's chance of losing a request changes with each request or over time, so that it cannot be
+    /// cached.
     pub(super) has_changing_odds: bool,
-    /// Whether the client is reopening connections with no risk of losing a request. Its pool is then updated lazily,
-    /// only when another change affects it.
+    /// Whether the client is reopening pooled connections, and none of its requests can fail meanwhile. Its pool is
+    /// then updated only when another change affects the client.
     pub(super) is_refilling_pool: bool,
 }
 
@@ -117,24 +117,24 @@ impl ClientRequestOutcomes {
         now: Time,
         backends: &Backends,
     ) -> ClientRequestOutcomes {
-        let holes = |((pod, loss), _): &(LossRisk, f64)| pod.is_some() && *loss == LossCause::BlackHole;
+        let is_black_hole = |((pod, loss), _): &(LossRisk, f64)| pod.is_some() && *loss == LossCause::BlackHole;
         let from_node = client.location.node().is_some();
         let has_stale = !client.stale_conntrack.is_empty();
-        let leaves = from_node && client.connect_outcomes.failures.iter().any(holes);
+        let creates_stale = from_node && client.connect_outcomes.failures.iter().any(is_black_hole);
         let streams = mode == RequestMode::Streams;
-        let moves = !streams && !client.pool.is_full_and_healthy(backends);
-        let safe =
+        let pool_changes = !streams && !client.pool.is_full_and_healthy(backends);
+        let cannot_fail =
             client.connect_outcomes.failures.is_empty() && !has_stale && !client.pool.has_broken_connection(backends);
-        let refills = moves && safe;
-        let restless = has_stale || leaves || moves && !safe;
+        let refills = pool_changes && cannot_fail;
+        let odds_change = has_stale || creates_stale || pool_changes && !cannot_fail;
         ClientRequestOutcomes {
             request_shares: request_shares_by_pod(client, backends),
-            failures: if restless || safe { Vec::new() } else { client.connect_outcomes.failures.clone() },
+            failures: if odds_change || cannot_fail { Vec::new() } else { client.connect_outcomes.failures.clone() },
             risks: client_loss_risks(client, streams, idempotent, now, backends),
             all_requests_fail: client.connect_outcomes.successes.is_empty()
                 && !client.pool.has_live_connection(backends),
             can_connect: !client.connect_outcomes.successes.is_empty(),
-            has_changing_odds: restless && !streams,
+            has_changing_odds: odds_change && !streams,
             is_refilling_pool: refills,
         }
     }
@@ -144,18 +144,18 @@ fn request_shares_by_pod(client: &Client, backends: &Backends) -> Vec<PackedRequ
     let target = |via: Option<NodeId>| {
         via.filter(|_| client.location == ClientLocation::Outside).map_or(LbEntryTarget::Direct, LbEntryTarget::Node)
     };
-    let picked = client.pool.new_connection_fraction();
-    let new = if picked > 0.0 { client.connect_outcomes.successes.len() } else { 0 };
-    let mut flows: Vec<PackedRequestShare> = Vec::with_capacity(new + client.pool.open.len());
-    if picked > 0.0 {
+    let new_fraction = client.pool.new_connection_fraction();
+    let new = if new_fraction > 0.0 { client.connect_outcomes.successes.len() } else { 0 };
+    let mut shares: Vec<PackedRequestShare> = Vec::with_capacity(new + client.pool.open.len());
+    if new_fraction > 0.0 {
         for (via, paths) in client.connect_outcomes.successes_by_entry_target() {
-            flows.extend(paths.iter().map(|(path, part)| PackedRequestShare::new(via, path.pod, part * picked)));
+            shares.extend(paths.iter().map(|(path, part)| PackedRequestShare::new(via, path.pod, part * new_fraction)));
         }
     }
     let answered = client.pool.request_fractions().filter(|(open, _)| open.health(backends).answers_next_request());
-    answered.for_each(|(open, part)| flows.push(PackedRequestShare::new(target(open.path.via), open.path.pod, part)));
-    flows.sort_unstable();
-    flows
+    answered.for_each(|(open, part)| shares.push(PackedRequestShare::new(target(open.path.via), open.path.pod, part)));
+    shares.sort_unstable();
+    shares
 }
 
 /// Returns the ways in which a client's request, stream or next connection attempt can be lost.
@@ -167,7 +167,7 @@ fn client_loss_risks(
     backends: &Backends,
 ) -> Vec<LossRisk> {
     let mut risks = Vec::new();
-    // A stream that fails to connect retries another pod, so failed connects can lose it only if no pod is reachable.
+    // A long-lived stream that fails to connect tries another pod, so it is lost only if no pod is reachable.
     if !streams || client.connect_outcomes.successes.is_empty() {
         risks.extend(client.connect_outcomes.failures.iter().map(|(risk, _)| *risk));
     }
@@ -181,7 +181,7 @@ fn client_loss_risks(
         let loss = backends.connect_response(client.location.node(), pod).loss_cause();
         risks.extend(loss.map(|loss| (Some(pod), loss)));
     }
-    // Use the stable sort: it is fast here, because `risks` is a concatenation of already sorted lists.
+    // The stable sort is the faster one here, because the list consists of runs that are already sorted.
     risks.sort_by_key(loss_risk_sort_key);
     risks.dedup();
     risks

@@ -44,8 +44,7 @@ pub(super) struct ConnectOutcomes {
     pub(super) successes: Vec<(ConnectionPath, f64)>,
     /// Ways in which the connection fails, with their probabilities.
     pub(super) failures: Vec<(LossRisk, f64)>,
-    /// Whether connections to some pod fail although `failures` does not list that pod. This happens when the load
-    /// balancer's retry on another target always succeeds.
+    /// Whether some pod fails connections but is missing from `failures`, because load balancer retries always succeed.
     pub(super) retries_hide_failures: bool,
     /// Set for load balancer traffic: the workload, and its target nodes grouped into classes that forward alike.
     /// `successes` then has one path per class and pod, instead of one per node.
@@ -60,15 +59,21 @@ impl ConnectOutcomes {
     pub(super) fn for_client_on_node(
         node: NodeId,
         app: AppId,
-        views: &RoutingTables,
+        routing: &RoutingTables,
         backends: &Backends,
     ) -> ConnectOutcomes {
-        let mut picks = ConnectOutcomes::default();
-        picks.recompute_from_node(node, app, views, backends);
-        picks
+        let mut outcomes = ConnectOutcomes::default();
+        outcomes.recompute_from_node(node, app, routing, backends);
+        outcomes
     }
     /// Like `for_client_on_node`, but overwrites `self` to reuse its allocations.
-    pub(super) fn recompute_from_node(&mut self, node: NodeId, app: AppId, views: &RoutingTables, backends: &Backends) {
+    pub(super) fn recompute_from_node(
+        &mut self,
+        node: NodeId,
+        app: AppId,
+        routing: &RoutingTables,
+        backends: &Backends,
+    ) {
         self.successes.clear();
         self.failures.clear();
         if backends.is_name_unresolvable(app) {
@@ -78,7 +83,7 @@ impl ConnectOutcomes {
             return self.add_failover_pod_outcomes(node, members, backends);
         }
         let add = |pod, part| self.add_outcome_for_pod(ConnectionPath { via: Some(node), pod }, part, backends);
-        if let Err(loss) = for_each_forwarded_pod(node, app, ExternalPolicy::Cluster, views, backends, add) {
+        if let Err(loss) = for_each_forwarded_pod(node, app, ExternalPolicy::Cluster, routing, backends, add) {
             self.failures.push(((None, loss), 1.0));
         }
         if self.failures.len() > 1 {
@@ -96,51 +101,49 @@ impl ConnectOutcomes {
         let Some(balancer) = backends.balancer_targets(app).filter(|balancer| !balancer.targets().is_empty()) else {
             return ConnectOutcomes::always_failing((None, LossCause::NoTarget));
         };
-        let (mut picks, targets) = (ConnectOutcomes::default(), balancer.targets().len() as f64);
+        let (mut outcomes, targets) = (ConnectOutcomes::default(), balancer.targets().len() as f64);
         let retries = ctx.spec.apps[app].balancer.as_ref().filter(|spec| spec.next_tries > 0);
         let mut fails = Vec::new();
         for pod in balancer.pod_targets() {
-            let before = picks.failures.len();
-            picks.add_outcome_for_pod(ConnectionPath { via: None, pod }, 1.0 / targets, backends);
+            let before = outcomes.failures.len();
+            outcomes.add_outcome_for_pod(ConnectionPath { via: None, pod }, 1.0 / targets, backends);
             if retries.is_some() {
-                ConnectFailureOdds::from_losses(&picks.failures[before..], 1.0 / targets)
+                ConnectFailureOdds::from_losses(&outcomes.failures[before..], 1.0 / targets)
                     .add_to_target_counts(&mut fails, 1);
             }
         }
         let mut classes = Vec::new();
         for (id, class) in balancer.lb_forwarding_classes() {
             let (first_path, before, share) =
-                (picks.successes.len(), picks.failures.len(), f64::from(class.node_count) / targets);
+                (outcomes.successes.len(), outcomes.failures.len(), f64::from(class.node_count) / targets);
             match &class.forwarding {
-                LbNodeForwarding::Fails(loss) => picks.failures.push(((None, *loss), share)),
-                // External traffic reaches a pod equally well through any reachable node, so the path need not name the
-                // node.
+                LbNodeForwarding::Fails(loss) => outcomes.failures.push(((None, *loss), share)),
+                // A pod is equally reachable through every reachable target node, so these paths do not name the node.
                 LbNodeForwarding::ToPods(pods) => {
                     pods.iter().for_each(|&(pod, part)| {
-                        picks.add_outcome_for_pod(ConnectionPath { via: None, pod }, share * part, backends)
+                        outcomes.add_outcome_for_pod(ConnectionPath { via: None, pod }, share * part, backends)
                     });
                 }
             }
             if retries.is_some() {
-                ConnectFailureOdds::from_losses(&picks.failures[before..], share)
+                ConnectFailureOdds::from_losses(&outcomes.failures[before..], share)
                     .add_to_target_counts(&mut fails, class.node_count as usize);
             }
-            let paths = first_path..picks.successes.len();
+            let paths = first_path..outcomes.successes.len();
             classes.push(ForwardingClassSnapshot { id, node_count: class.node_count, paths });
         }
-        picks.target_classes = (!classes.is_empty()).then(|| (app, classes.into()));
+        outcomes.target_classes = (!classes.is_empty()).then(|| (app, classes.into()));
         if let Some(spec) = retries {
-            picks.apply_balancer_retries(&fails, spec.next_tries + 1, spec.silences(request_timeout));
+            outcomes.apply_balancer_retries(&fails, spec.next_tries + 1, spec.silences(request_timeout));
         }
-        picks.merge_duplicate_failures();
-        picks
+        outcomes.merge_duplicate_failures();
+        outcomes
     }
-    /// Returns the classes of equivalent load balancer node targets that the successful connections go through, if any.
+    /// Returns the load balancer's target nodes, grouped by the pods that they forward to. `None` without such nodes.
     pub(super) fn forwarding_classes(&self) -> Option<Arc<[ForwardingClassSnapshot]>> {
         self.target_classes.as_ref().map(|(_, classes)| classes.clone())
     }
-    /// Splits the successful connection paths by the class of equivalent load balancer node targets that they go
-    /// through.
+    /// Groups the successful connection paths by the load balancer target nodes, if any, through which they go.
     pub(super) fn successes_by_entry_target(&self) -> impl Iterator<Item = (LbEntryTarget, &[(ConnectionPath, f64)])> {
         let classes = self.target_classes.as_ref().map_or(&[][..], |(_, classes)| classes);
         let direct = &self.successes[..classes.first().map_or(self.successes.len(), |class| class.paths.start)];
@@ -148,8 +151,8 @@ impl ConnectOutcomes {
             classes.iter().map(|class| (LbEntryTarget::Class(class.id), &self.successes[class.paths.clone()]));
         std::iter::once((LbEntryTarget::Direct, direct)).chain(classed)
     }
-    /// Returns the same probabilities with a separate path for each node target, from which a connection can be
-    /// sampled.
+    /// Returns these probabilities with each group of load balancer target nodes expanded into its individual nodes, so
+    /// that a connection through one specific node can be sampled.
     pub(super) fn with_path_per_lb_target(&self, backends: &Backends) -> Cow<'_, ConnectOutcomes> {
         let Some((app, classes)) = &self.target_classes else { return Cow::Borrowed(self) };
         let Some(balancer) = backends.balancer_targets(*app) else { return Cow::Borrowed(self) };
@@ -203,9 +206,9 @@ impl ConnectOutcomes {
     ) -> ConnectOutcomes {
         let loss = |pod| backends.connect_response(Some(via), pod).loss_cause();
         let misrouted = stale.iter().filter_map(|&(pod, share)| Some(((Some(pod), loss(pod)?), share)));
-        let mut picks = self.clone();
-        picks.inject_failures(misrouted);
-        picks
+        let mut outcomes = self.clone();
+        outcomes.inject_failures(misrouted);
+        outcomes
     }
     /// Returns the unresponsive pods, each with its probability of being selected.
     pub(super) fn black_holed_pods(&self) -> Arc<[(PodId, f64)]> {
@@ -259,14 +262,14 @@ pub(super) fn node_forwarding(
     node: NodeId,
     app: AppId,
     policy: ExternalPolicy,
-    views: &RoutingTables,
+    routing: &RoutingTables,
     backends: &Backends,
 ) -> LbNodeForwarding {
     if !backends.is_node_reachable(node) {
         return LbNodeForwarding::Fails(LossCause::BlackHole);
     }
     let mut pods = Vec::new();
-    match for_each_forwarded_pod(node, app, policy, views, backends, |pod, part| pods.push((pod, part))) {
+    match for_each_forwarded_pod(node, app, policy, routing, backends, |pod, part| pods.push((pod, part))) {
         Ok(()) => LbNodeForwarding::ToPods(pods),
         Err(loss) => LbNodeForwarding::Fails(loss),
     }
@@ -278,12 +281,12 @@ fn for_each_forwarded_pod(
     node: NodeId,
     app: AppId,
     policy: ExternalPolicy,
-    views: &RoutingTables,
+    routing: &RoutingTables,
     backends: &Backends,
     mut add: impl FnMut(PodId, f64),
 ) -> Result<(), LossCause> {
-    // Without a kube-proxy rule for the Service, packets to its cluster IP are dropped: a black hole.
-    let view = views
+    // Packets to a Service's cluster IP are silently dropped while the node has no kube-proxy rule for it.
+    let view = routing
         .node_endpoint_view(node, app)
         .filter(|view| view.is_synced() && !view.awaits_nat_commit())
         .ok_or(LossCause::BlackHole)?;

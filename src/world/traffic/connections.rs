@@ -61,7 +61,7 @@ pub(super) enum CheckoutResult {
     WaitsForIdle(LossRisk),
 }
 
-/// The losses among requests that found their pooled connection missing or unhealthy.
+/// The requests lost because their pooled keep-alive connection was missing or broken.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ConnectionPoolLosses {
     /// Lost requests as `(cause, count, expected count)`.
@@ -143,7 +143,7 @@ impl ConnectionPool {
     pub(super) fn connection_count_to(&self, pod: PodId) -> u64 {
         self.open.iter().filter(|open| open.path.pod == pod && !open.is_half_open).map(|open| open.count).sum()
     }
-    /// Closes the connections to the pod. Those whose client cannot be notified stay in the pool, marked as orphaned.
+    /// Closes the connections to the pod. If the client cannot be notified, they stay in the pool as half-open.
     pub(super) fn close_connections_to(&mut self, pod: PodId, backends: &Backends) {
         for open in self.open.iter_mut().filter(|open| open.path.pod == pod) {
             open.is_half_open = true;
@@ -196,38 +196,38 @@ impl ConnectionPool {
             return self.send_requests_on_mru_pool(requests, connect_odds, backends, idempotent, &busy, draw);
         }
         let RequestCount { sent, expected: mean } = requests;
-        let mut used = ConnectionPoolLosses::default();
+        let mut losses = ConnectionPoolLosses::default();
         let mut tries = ConnectAttempts::default();
         let (mut left, mut slots) = (sent, self.size);
         let per_slot = if self.size == 0 { 0.0 } else { mean / self.size as f64 };
-        let fills = connect_odds.connection_stays_open_chance(backends);
+        let stays_open = connect_odds.connection_stays_open_chance(backends);
         let empty = self.empty_slots();
         let kinds: Vec<(Option<usize>, u64)> = (0..self.open.len())
             .filter(|i| self.open[*i].health(backends) != ConnectionHealth::Live)
             .map(|i| (Some(i), self.open[i].count))
             .chain([(None, empty)])
             .collect();
-        for (place, count) in kinds {
+        for (index, count) in kinds {
             let mut hits = if slots == 0 { 0 } else { draw.binomial(left, count as f64 / slots as f64) };
             left -= hits;
             slots -= count;
             for slot in 0..count {
                 let of_slot = draw.binomial(hits, 1.0 / (count - slot) as f64);
                 hits -= of_slot;
-                let rest = match place {
-                    Some(place) => self.use_unhealthy_connection(place, of_slot, idempotent, backends, &mut used),
+                let rest = match index {
+                    Some(index) => self.use_unhealthy_connection(index, of_slot, idempotent, backends, &mut losses),
                     None => of_slot,
                 };
-                tries.try_until_connected(rest, fills, draw);
+                tries.try_until_connected(rest, stays_open, draw);
             }
-            let slot = place.map(|place| (self.open[place].health(backends), self.open[place].path.pod));
-            add_expected_losses(slot, count as f64, per_slot, fills, idempotent, &mut tries, &mut used);
+            let slot = index.map(|index| (self.open[index].health(backends), self.open[index].path.pod));
+            add_expected_losses(slot, count as f64, per_slot, stays_open, idempotent, &mut tries, &mut losses);
         }
         self.open.retain(|open| open.count > 0);
-        assign_failure_causes(&tries, connect_odds, 1.0 - fills, draw, &mut used);
+        assign_failure_causes(&tries, connect_odds, 1.0 - stays_open, draw, &mut losses);
         self.open_connections(tries.added_to_pool, connect_odds, backends, draw);
-        used.expected_attempts = tries.expected_total;
-        used
+        losses.expected_attempts = tries.expected_total;
+        losses
     }
 
     /// Sends one request and returns its outcome and its probability of being lost. `others_hold_connections` says
@@ -259,33 +259,33 @@ impl ConnectionPool {
         }
         let chance = self.request_loss_probability(fails, backends, idempotent);
         let mut slot = draw.below(self.size);
-        for place in 0..self.open.len() {
-            let open = self.open[place];
+        for index in 0..self.open.len() {
+            let open = self.open[index];
             if slot >= open.count {
                 slot -= open.count;
                 continue;
             }
-            let met = match open.health(backends) {
+            let result = match open.health(backends) {
                 ConnectionHealth::Live => return (Ok(open.path), chance),
                 ConnectionHealth::CloseAnnounced => Some(Ok(open.path)),
                 ConnectionHealth::Unresponsive => Some(Err((Some(open.path.pod), LossCause::BlackHole))),
                 ConnectionHealth::Reset if idempotent => None,
                 ConnectionHealth::Reset => Some(Err((Some(open.path.pod), LossCause::Reset))),
             };
-            self.open[place].count -= 1;
+            self.open[index].count -= 1;
             self.open.retain(|open| open.count > 0);
-            if let Some(met) = met {
-                return (met, chance);
+            if let Some(result) = result {
+                return (result, chance);
             }
             break;
         }
-        let met = connect_odds.sample_outcome(draw.unit());
-        if let Ok(path) = met
+        let result = connect_odds.sample_outcome(draw.unit());
+        if let Ok(path) = result
             && !backends.is_announcing_shutdown(path.pod)
         {
             self.add_connections(path, 1);
         }
-        (met, chance)
+        (result, chance)
     }
     fn request_loss_probability(&self, connect_failure_chance: f64, backends: &Backends, idempotent: bool) -> f64 {
         let of = |open: &OpenConnectionGroup| {
@@ -364,8 +364,8 @@ impl ConnectAttempts {
     }
 }
 
-/// Adds the expected losses and connection attempts for `count` missing or unhealthy pooled connections that each get
-/// `requests_per_slot` requests on average.
+/// Adds to `outcome` and `attempts` the expected lost requests and reconnection attempts of `count` pooled connections.
+/// `slot` is their state and pod, or `None` if they are missing. Each gets `requests_per_slot` requests on average.
 fn add_expected_losses(
     slot: Option<(ConnectionHealth, PodId)>,
     count: f64,
@@ -403,8 +403,8 @@ fn add_expected_losses(
     }
 }
 
-/// Splits the connection attempts that added no connection to the pool among the causes of failure, at random. Attempts
-/// left over did not fail: a draining pod answered them and then closed the connection.
+/// Randomly assigns a cause of failure to each connection attempt that added no connection to the pool. `share` is the
+/// probability of such an attempt. Attempts that a draining pod answered and then closed get no cause.
 pub(super) fn assign_failure_causes(
     attempts: &ConnectAttempts,
     connect_odds: &ConnectOutcomes,

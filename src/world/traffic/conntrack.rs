@@ -19,13 +19,12 @@ const TCP_SOURCE_PORT_COUNT: f64 = 14_116.0;
 /// Mean step through the usable source ports. The kernel starts each search 2 to 16 port numbers further on, which is 1
 /// to 8 usable ports. Source: `net/ipv4/inet_hashtables.c`, `__inet_hash_connect`, Linux 5.18.
 const MEAN_SOURCE_PORT_INCREMENT: f64 = 4.5;
-/// If a client cycles through its source ports in fewer seconds than this, its hits on a stale conntrack entry are
-/// spread evenly over the entry's lifetime. Each separately simulated cycle adds two time intervals, so this limits a
-/// black hole to 32 of them at any request rate.
+/// If a client reuses its source ports faster than this, connections are assumed to hit a stale conntrack entry at a
+/// constant rate instead of once per reuse. This limits the resulting simulation events to 32 at any request rate.
 const MIN_SOURCE_PORT_CYCLE_SECS: f64 = 7.5;
 
-/// Maximum number of time ranges in which a client's stale conntrack entries are recorded. Beyond this or the pod limit
-/// below, the ranges closest in time are merged, which bounds the cost of a long black hole.
+/// Maximum number of time ranges over which one client's stale conntrack entries are stored. Beyond it, neighbouring
+/// ranges are merged, which bounds the cost of a pod that stays unreachable for long.
 const MAX_CONNTRACK_BATCHES: usize = 128;
 const MAX_PODS_IN_CONNTRACK_BATCHES: usize = 8_192;
 
@@ -39,7 +38,7 @@ pub(super) struct StaleConntrack {
     version: u64,
 }
 
-/// The stale conntrack entries created in one time range with a constant rate and mix of black-holed pods.
+/// The stale conntrack entries that a client's connection attempts created at a constant rate between `from` and `to`.
 #[derive(Clone, Debug)]
 struct ConntrackEntryBatch {
     from: Time,
@@ -59,13 +58,13 @@ impl StaleConntrack {
         if rate <= 0.0 || from >= to || pod_fractions.is_empty() {
             return;
         }
-        // Extend a recorded time range that has the same connection rate, allowing for rounding error.
-        let goes_on = |batch: &&mut ConntrackEntryBatch| {
+        // Prefer extending a recorded time range that ends at `from` and has the same pods and rate (up to rounding).
+        let can_extend = |batch: &&mut ConntrackEntryBatch| {
             batch.to == from
                 && (batch.attempts_per_sec - rate).abs() <= rate * 1e-9
                 && (Arc::ptr_eq(&batch.pod_fractions, pod_fractions) || batch.pod_fractions == *pod_fractions)
         };
-        match self.batches.iter_mut().rev().find(goes_on) {
+        match self.batches.iter_mut().rev().find(can_extend) {
             Some(batch) => batch.to = to,
             None => {
                 self.push_batch(ConntrackEntryBatch {
@@ -109,13 +108,13 @@ impl StaleConntrack {
     fn pod_entry_count(&self) -> usize {
         self.batches.iter().map(|batch| batch.pod_fractions.len()).sum()
     }
-    /// Merges the two adjacent groups of conntrack entries that together span the shortest time.
+    /// Merges the two neighbouring time ranges of conntrack entries that together are shortest.
     fn merge_nearest_batches(&mut self) {
         let lasts =
-            |place: &usize| self.batches[place + 1].to.max(self.batches[*place].to).since(self.batches[*place].from);
-        let Some(place) = (0..self.batches.len().saturating_sub(1)).min_by_key(lasts) else { return };
-        let second = self.batches.remove(place + 1);
-        self.batches[place] = self.batches[place].merged_with(&second);
+            |index: &usize| self.batches[index + 1].to.max(self.batches[*index].to).since(self.batches[*index].from);
+        let Some(index) = (0..self.batches.len().saturating_sub(1)).min_by_key(lasts) else { return };
+        let second = self.batches.remove(index + 1);
+        self.batches[index] = self.batches[index].merged_with(&second);
     }
     /// Removes expired conntrack entries and returns when the last remaining one expires.
     pub(super) fn expire(&mut self, now: Time) -> Option<Time> {
@@ -137,7 +136,6 @@ impl StaleConntrack {
         let met = self.batches.iter().filter(move |batch| batch.can_be_hit(now));
         met.flat_map(|batch| batch.pod_fractions.iter().map(|(pod, _)| *pod))
     }
-    /// Returns a counter that changes whenever the set of pods with stale conntrack entries may have changed.
     pub(super) const fn change_counter(&self) -> u64 {
         self.version
     }
@@ -152,9 +150,9 @@ impl StaleConntrack {
     pub(super) fn hit_fractions(&self, from: Time, to: Time) -> Vec<(PodId, f64)> {
         let mut shares: Vec<(PodId, f64)> = Vec::new();
         for batch in &self.batches {
-            let met = batch.mean_hit_entries(from, to) / TCP_SOURCE_PORT_COUNT;
-            if met > 0.0 {
-                shares.extend(batch.pod_fractions.iter().map(|(pod, part)| (*pod, met * part)));
+            let hit_chance = batch.mean_hit_entries(from, to) / TCP_SOURCE_PORT_COUNT;
+            if hit_chance > 0.0 {
+                shares.extend(batch.pod_fractions.iter().map(|(pod, part)| (*pod, hit_chance * part)));
             }
         }
         sum_shares_by_pod(&mut shares);
@@ -205,39 +203,40 @@ impl ConntrackEntryBatch {
     /// Returns the delays, in seconds, after which a new connection reuses a stale conntrack entry's source port: one
     /// per cycle through all ports. Empty for cycles below `MIN_SOURCE_PORT_CYCLE_SECS`.
     fn port_reuse_delays_secs(&self) -> impl Iterator<Item = f64> + '_ {
-        let told = if self.port_cycle_secs < MIN_SOURCE_PORT_CYCLE_SECS {
+        let cycles = if self.port_cycle_secs < MIN_SOURCE_PORT_CYCLE_SECS {
             0
         } else {
             (SYN_SENT_TIMEOUT.as_secs_f64() / self.port_cycle_secs) as u32
         };
-        (1..=told).map(|number| f64::from(number) * self.port_cycle_secs)
+        (1..=cycles).map(|number| f64::from(number) * self.port_cycle_secs)
     }
     /// Whether a connection attempt at `now` can hit one of these stale conntrack entries.
     fn can_be_hit(&self, now: Time) -> bool {
         if self.port_cycle_secs < MIN_SOURCE_PORT_CYCLE_SECS {
             return self.from <= now && now < self.to + SYN_SENT_TIMEOUT;
         }
-        let passed = |since: Time| now.secs_f64() - since.secs_f64();
-        // Allow 1 ns of slack: the times at which conntrack hits start or stop are truncated to whole nanoseconds.
-        self.port_reuse_delays_secs().any(|by| passed(self.from) + 1e-9 >= by && passed(self.to) + 1e-9 < by)
+        let age = |since: Time| now.secs_f64() - since.secs_f64();
+        // Allow 1 ns of slack, because the timers for the start and end of these periods are rounded to nanoseconds.
+        self.port_reuse_delays_secs().any(|delay| age(self.from) + 1e-9 >= delay && age(self.to) + 1e-9 < delay)
     }
     fn next_misrouting_change_at(&self, now: Time) -> Option<Time> {
         let later = |at: Time, by: f64| at + Span::nanos((by * 1e9) as u64);
         let turns = self.port_reuse_delays_secs().flat_map(|by| [later(self.from, by), later(self.to, by)]);
         turns.filter(|at| *at > now).min()
     }
-    /// Returns how often connection attempts between `from` and `to` hit these stale conntrack entries. The result is a
-    /// number of entries: divide it by the number of source ports to get a probability.
+    /// Returns the mean number of source ports on which a connection opened between `from` and `to` hits one of these
+    /// stale conntrack entries. Divide it by the total number of source ports to get a probability.
     fn mean_hit_entries(&self, from: Time, to: Time) -> f64 {
         if self.port_cycle_secs < MIN_SOURCE_PORT_CYCLE_SECS {
             return self.mean_live_entries(from, to);
         }
         let (begin, end) = (from.secs_f64(), to.secs_f64());
-        let met = |by: f64| (end.min(self.to.secs_f64() + by) - begin.max(self.from.secs_f64() + by)).max(0.0);
+        let overlap =
+            |delay: f64| (end.min(self.to.secs_f64() + delay) - begin.max(self.from.secs_f64() + delay)).max(0.0);
         if end <= begin {
             0.0
         } else {
-            self.port_reuse_delays_secs().map(met).sum::<f64>() * self.attempts_per_sec * self.port_cycle_secs
+            self.port_reuse_delays_secs().map(overlap).sum::<f64>() * self.attempts_per_sec * self.port_cycle_secs
                 / (end - begin)
         }
     }
@@ -275,11 +274,13 @@ mod tests {
     fn conntrack_entries_live_two_minutes_after_the_attempt() {
         let mut stale = StaleConntrack::default();
         record(&mut stale, 0..38, 10_000.0, 1.0 / 300.0);
-        let share = |from, to| stale.hit_fractions(at_secs(from), at_secs(to)).first().map_or(0.0, |(_, share)| *share);
-        // All 1267 conntrack entries remain until the first is two minutes old.
-        assert!((share(40, 70) - 1_266.67 / 14_116.0).abs() < 1e-4, "{}", share(40, 70));
-        assert!((share(120, 158) - 633.3 / 14_116.0).abs() < 1e-4);
-        assert!(share(158, 200) < 1e-9);
+        let hit_fraction = |from, to| {
+            stale.hit_fractions(at_secs(from), at_secs(to)).first().map_or(0.0, |(_, hit_fraction)| *hit_fraction)
+        };
+        // From 40 s to 70 s, all 1267 conntrack entries exist, each on one of 14,116 source ports.
+        assert!((hit_fraction(40, 70) - 1_266.67 / 14_116.0).abs() < 1e-4, "{}", hit_fraction(40, 70));
+        assert!((hit_fraction(120, 158) - 633.3 / 14_116.0).abs() < 1e-4);
+        assert!(hit_fraction(158, 200) < 1e-9);
         assert_eq!(stale.expire(at_secs(100)), Some(at_secs(158)));
         assert_eq!(stale.expire(at_secs(158)), None);
         assert!(stale.hit_fractions(at_secs(40), at_secs(70)).is_empty());
@@ -288,8 +289,7 @@ mod tests {
     #[test]
     fn a_stale_entry_is_hit_only_after_the_client_cycles_through_its_source_ports() {
         let mut stale = StaleConntrack::default();
-        // Cycling through all source ports takes 3137 connections, or 31.4 s at 100 per second. A third of them leave a
-        // conntrack entry, on every 4.5th port.
+        // The client reuses a source port after 3137 connections, or 31.4 s. Every third connection goes unanswered.
         record(&mut stale, 0..10, 100.0, 1.0 / 3.0);
         let share = |from, to| stale.hit_fractions(at_secs(from), at_secs(to)).first().map_or(0.0, |(_, share)| *share);
         assert_eq!((share(10, 31), share(42, 62)), (0.0, 0.0));

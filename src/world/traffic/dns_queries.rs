@@ -63,8 +63,8 @@ impl DnsQueryState {
         let stale = node.map_or_else(Vec::new, |node| self.pods_with_stale_conntrack(node, rules, backends, ctx));
         if self.spec.tolerates_stale_entries {
             match (self.delayed_clients.binary_search(&client.location), stale.is_empty()) {
-                (Err(place), false) => self.delayed_clients.insert(place, client.location),
-                (Ok(place), true) => drop(self.delayed_clients.remove(place)),
+                (Err(index), false) => self.delayed_clients.insert(index, client.location),
+                (Ok(index), true) => drop(self.delayed_clients.remove(index)),
                 (Ok(_), false) | (Err(_), true) => {}
             }
             return;
@@ -87,15 +87,15 @@ impl DnsQueryState {
         backends: &Backends,
         ctx: &Ctx<'_>,
     ) -> Vec<PodId> {
-        // Whether conntrack still sends queries to the pod. With an eBPF proxy, only sockets that stay open do so.
-        let has_entries = |pod: &PodId| {
+        // Whether conntrack may still send DNS queries to the pod. With eBPF, this requires long-lived sockets.
+        let has_conntrack_entry = |pod: &PodId| {
             let is_recent = |deleted: Time| ctx.now < deleted + UDP_CONNTRACK_TIMEOUT;
             self.spec.reuses_ports
                 || !ctx.store.layout().network.has_ebpf_proxy
                     && ctx.store.pods().now(*pod).deleting.is_none_or(is_recent)
         };
         let is_stopped = |pod: &PodId| backends.connect_response(Some(node), *pod) != ConnectResponse::Accept;
-        rules.unused_terminating_pods().filter(is_stopped).filter(has_entries).collect()
+        rules.unused_terminating_pods().filter(is_stopped).filter(has_conntrack_entry).collect()
     }
 
     /// Records whether any of the group's current clients has delayed queries.

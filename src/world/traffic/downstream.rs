@@ -56,14 +56,14 @@ pub(super) fn replica_set_metrics<'g>(
     let (mut rate, mut errors, mut p99) = (0.0, 0.0, Span::ZERO);
     for group in groups.filter(|group| group.mode != RequestMode::Streams) {
         for share in group.current_request_shares().iter().filter(|share| backends.pods[share.pod].set == set) {
-            let (of, sort) =
+            let (pod_rate, profile) =
                 (share.fraction * group.arrival_process.rate.as_f64(), backends.serving_profile(share.pod));
             let warm = backends.pods[share.pod].is_at_full_speed();
-            rate += of;
-            errors += of * sort.error_fraction;
-            let time = ServiceTimes::new(&spec.apps[sort.app], warm, spec.groups[group.id].timeout)
+            rate += pod_rate;
+            errors += pod_rate * profile.error_fraction;
+            let time = ServiceTimes::new(&spec.apps[profile.app], warm, spec.groups[group.id].timeout)
                 .for_cpu_contention(backends.cpus_contended);
-            p99 = p99.max(time.slowed_by(sort.slowdown_factor).quantile(0.99));
+            p99 = p99.max(time.slowed_by(profile.slowdown_factor).quantile(0.99));
         }
     }
     (rate > 0.0).then(|| PodRequestMetrics { rate, errors: errors / rate, p99 })
@@ -129,7 +129,7 @@ impl ClientGroup {
         let pod = match &self.proxy_tier {
             None => connected_pod,
             Some(tier) => match tier.connect_outcomes_of(connected_pod) {
-                Some(picks) => picks.sample_outcome(draw.unit())?.pod,
+                Some(outcomes) => outcomes.sample_outcome(draw.unit())?.pod,
                 None => return Err((Some(connected_pod), LossCause::NoEndpoint)),
             },
         };

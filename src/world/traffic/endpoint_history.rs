@@ -67,12 +67,12 @@ impl EndpointSet {
     }
     /// Forgets when the pod was an endpoint before `now`. Call this when no earlier request to it is in flight.
     pub(super) fn clear_history_of(&mut self, pod: PodId, now: Time) {
-        let there = self.contains(pod);
+        let is_endpoint = self.contains(pod);
         let periods: Vec<Time> = self.periods_of(pod).map(|period| period.from).collect();
         for from in periods {
             self.periods.remove(&(pod, from));
         }
-        if there {
+        if is_endpoint {
             self.periods.insert((pod, now), Time::NEVER);
         }
     }

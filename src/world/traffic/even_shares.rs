@@ -1,8 +1,8 @@
 //! An optimization for workloads with thousands of healthy pods, so that one pod's change need not touch the others.
 //!
-//! While every endpoint of a client group is healthy, each client sends an equal share to every pod. The group then
-//! stores only the period during which each pod was an endpoint (an `EndpointSet`), instead of a list of per-pod
-//! shares. It returns to explicit lists as soon as any request can fail.
+//! While all endpoints are healthy, a client sends the same fraction of its requests to each. Its group then stores
+//! that one fraction and when each pod was an endpoint (`EndpointSet`), instead of a fraction for each pod. It goes
+//! back to per-pod fractions as soon as any request can fail.
 
 use super::backends::{Backends, ConnectResponse};
 use super::batches::InFlightRequestBatch;
@@ -20,8 +20,8 @@ use crate::world::messages::effects::Ctx;
 use crate::world::spec::Connections;
 use crate::world::store::Revision;
 
-/// Minimum number of endpoints for storing one even request share instead of one per pod. Below it, a per-pod list is
-/// cheaper, mainly in memory.
+/// Minimum number of endpoints from which a client stores one request fraction for all pods instead of one for each.
+/// Below it, the per-pod list is cheaper, mainly in memory.
 const MIN_ENDPOINTS_FOR_EVEN_SPLIT: usize = 1000;
 
 impl InFlightRequestBatch {
@@ -41,16 +41,16 @@ impl InFlightRequestBatch {
 }
 
 /// Whether the client has at least `MIN_ENDPOINTS_FOR_EVEN_SPLIT` endpoints, all healthy and evenly weighted.
-fn has_many_equal_weight_endpoints(client: &Client, app: AppId, views: &RoutingTables) -> bool {
+fn has_many_equal_weight_endpoints(client: &Client, app: AppId, routing: &RoutingTables) -> bool {
     let ClientLocation::Node(node) = client.location else { return false };
     client.connect_outcomes.successes.len() >= MIN_ENDPOINTS_FOR_EVEN_SPLIT
         && client.connect_outcomes.failures.is_empty()
         && client.stale_conntrack.is_empty()
-        && views.node_endpoint_view(node, app).is_some_and(EndpointView::spreads_connections_evenly)
+        && routing.node_endpoint_view(node, app).is_some_and(EndpointView::spreads_connections_evenly)
 }
 
-/// Expands each client's equal per-endpoint fraction of requests into an explicit per-pod list. `includes_period`
-/// selects pods by the period during which they were endpoints.
+/// Lists each pod with its fraction of a group's requests, given the one fraction that each client sends to each of its
+/// endpoints. A pod is listed if `includes_period` accepts the period during which it was an endpoint.
 fn expand_even_traffic_split(
     per_endpoint_fractions: &[f64],
     endpoint_sets: &[EndpointSet],
@@ -70,9 +70,9 @@ fn expand_even_traffic_split(
 impl ClientGroup {
     /// Saves work by storing one request fraction per client instead of one per pod. Does so only if every client
     /// spreads its requests evenly over many healthy endpoints.
-    pub(super) fn try_use_even_traffic_split(&mut self, views: &RoutingTables, backends: &Backends, ctx: &Ctx<'_>) {
-        let may = !self.clients.is_empty()
-            && self.clients.iter().all(|client| has_many_equal_weight_endpoints(client, self.app, views))
+    pub(super) fn try_use_even_traffic_split(&mut self, routing: &RoutingTables, backends: &Backends, ctx: &Ctx<'_>) {
+        let is_possible = !self.clients.is_empty()
+            && self.clients.iter().all(|client| has_many_equal_weight_endpoints(client, self.app, routing))
             && self.proxy_tier.is_none()
             && self.addressing.is_none()
             && self.mode == RequestMode::Aggregated
@@ -80,7 +80,7 @@ impl ClientGroup {
             && !backends.dns_down
             && !backends.may_return_errors
             && !backends.forces_per_pod_shares;
-        if may {
+        if is_possible {
             let pods = |client: &Client| {
                 EndpointSet::from_pods(client.connect_outcomes.successes.iter().map(|(path, _)| path.pod), ctx.now)
             };
@@ -96,23 +96,23 @@ impl ClientGroup {
         );
     }
 
-    /// Applies a node's kube-proxy sync to a group whose clients spread requests evenly over all endpoints. Returns
-    /// `false` if the group is not tracked that way or no longer can be, in which case the caller must refresh it.
+    /// Applies a node's kube-proxy sync incrementally, if the optimization for thousands of healthy pods is in use.
+    /// Returns `false` if it is not, or must end. The caller must then recompute the group's connection outcomes.
     pub(super) fn apply_proxy_sync_to_even_split(
         &mut self,
         node: NodeId,
         from: Revision,
         to: Revision,
-        views: &RoutingTables,
+        routing: &RoutingTables,
         backends: &Backends,
         ctx: &Ctx<'_>,
     ) -> bool {
         if self.endpoint_sets.is_empty() {
             return false;
         }
-        let (Ok(place), app) = (self.find_client(ClientLocation::Node(node)), self.app) else { return false };
-        let Some(endpoint_set) = self.endpoint_sets.get_mut(place) else { return false };
-        let Some(view) = views.node_endpoint_view(node, app).filter(|view| view.spreads_connections_evenly()) else {
+        let (Ok(index), app) = (self.find_client(ClientLocation::Node(node)), self.app) else { return false };
+        let Some(endpoint_set) = self.endpoint_sets.get_mut(index) else { return false };
+        let Some(view) = routing.node_endpoint_view(node, app).filter(|view| view.spreads_connections_evenly()) else {
             return false;
         };
         for pod in ctx.store.endpoints_touched(from, to).filter(|pod| ctx.store.pods().app(*pod) == app) {
@@ -124,15 +124,14 @@ impl ClientGroup {
                 return false;
             }
         }
-        let goes_on = endpoint_set.count >= MIN_ENDPOINTS_FOR_EVEN_SPLIT;
-        if goes_on {
+        let has_enough = endpoint_set.count >= MIN_ENDPOINTS_FOR_EVEN_SPLIT;
+        if has_enough {
             self.recompute_even_traffic_split();
         }
-        goes_on
+        has_enough
     }
 
-    /// Whether the clients can keep using one equal request fraction for all endpoints after `pod` has changed. `false`
-    /// if they do not use one now.
+    /// Whether the optimization for thousands of healthy pods is in use and remains valid after `pod` has changed.
     pub(super) fn even_traffic_split_stays_valid(&self, pod: PodId, backends: &Backends) -> bool {
         let serves = |(client, endpoint_set): (&Client, &EndpointSet)| {
             !endpoint_set.contains(pod)
@@ -141,8 +140,8 @@ impl ClientGroup {
         !self.endpoint_sets.is_empty() && self.clients.iter().zip(&self.endpoint_sets).all(serves)
     }
 
-    /// Switches from one equal fraction of requests per endpoint back to explicit per-pod lists. Returns whether the
-    /// group was using equal fractions.
+    /// Ends the optimization for thousands of healthy pods, and stores a request fraction for each pod again. Returns
+    /// whether the optimization was in use.
     pub(super) fn use_per_pod_traffic_split(&mut self) -> bool {
         if self.endpoint_sets.is_empty() {
             return false;
@@ -202,8 +201,8 @@ impl ClientGroup {
         EndpointPeriods(self.endpoint_sets.iter().map(|endpoint_set| endpoint_set.periods_of(pod).collect()).collect())
     }
 
-    /// Returns the pods that may have in-flight requests, for a group that is tracked as spreading requests evenly over
-    /// all endpoints.
+    /// Returns the pods that may have requests in flight, while the optimization for thousands of healthy pods is in
+    /// use.
     pub(super) fn pods_in_even_traffic_split(&self) -> impl Iterator<Item = PodId> + '_ {
         let has_requests =
             |period: EndpointPeriod| self.in_flight_intervals.iter().any(|past| period.contains(past.requests.from));

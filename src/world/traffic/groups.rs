@@ -48,23 +48,21 @@ pub(super) struct ClientGroup {
     pub(super) arrival_process: ArrivalProcess,
     /// All requests sent before this time have been assigned an outcome.
     pub(super) counted_until: Time,
-    /// Number of time intervals whose requests have been assigned outcomes. Used as the key of each interval's random
-    /// samples.
+    /// How many time intervals have had their requests counted. Seeds the random samples of the next interval.
     pub(super) interval_count: u64,
-    /// Number of times that in-flight requests were sampled for an interruption. Part of the key of those random
-    /// samples.
+    /// How many times in-flight requests have been interrupted. Seeds the random samples of the next interruption.
     pub(super) interruption_count: u64,
     /// The current distribution of answered requests over pods.
     pub(super) shares: TrafficSplit,
-    /// The classes of equivalent load balancer targets that `shares` refers to.
+    /// The load balancer's target nodes, grouped by the pods that they forward to. `shares` refers to these groups.
     pub(super) target_classes: Option<Arc<[ForwardingClassSnapshot]>>,
-    /// Each client's endpoints, if all clients spread requests evenly over many healthy pods. Otherwise empty.
+    /// Each client's endpoints. Empty unless the optimization for thousands of healthy pods (`even_shares`) is in use.
     pub(super) endpoint_sets: Vec<EndpointSet>,
     /// Causes of failure after connecting, each with its fraction of the requests that reach a pod.
     pub(super) downstream_losses: Arc<[(LossRisk, f64)]>,
     /// The probabilities that connections succeed or fail, summed over all clients.
     pub(super) outcome_totals: ClientOutcomeTotals,
-    /// Whether any client's contribution to the outcome totals was recomputed since the group was last refreshed.
+    /// Whether `outcome_totals` has been updated since `refresh_clients_and_outcomes` last ran.
     pub(super) outcome_totals_changed: bool,
     initial_connections_opened: bool,
     /// Cached distribution of busy connections for unbounded pools, keyed by request rate, client count and CPU
@@ -74,12 +72,13 @@ pub(super) struct ClientGroup {
     pub(super) keep_alive_sent: (u64, f64),
     /// Recent intervals whose requests are counted as answered but may still be in flight.
     pub(super) in_flight_intervals: VecDeque<InFlightRequestBatch>,
-    /// Whether the recorded in-flight intervals may be out of time order, which only retries cause.
+    /// Whether `in_flight_intervals` may be out of order by send time. Only retried requests cause that.
     pub(super) is_in_flight_unsorted: bool,
     /// Failed attempts that are waiting for their retry.
     pub(super) retries: Vec<RequestBatch>,
     pub(super) max_time_in_flight: Span,
-    /// The fraction of requests that exceed the client timeout, indexed by `[CPUs contended][pod at full speed]`.
+    /// The fraction of requests that time out, indexed by whether CPUs are contended and whether the pod is at full
+    /// speed.
     pub(super) timeout_fractions: [[f64; 2]; 2],
     pub(super) time_at_risk: TimeAtRisk,
     /// Start of the current total outage, in which every request fails.
@@ -98,8 +97,8 @@ impl ClientGroup {
         let name = Name::new(&app.name).with(Name::new(&spec.name));
         let tier = spec.via.map(|front| Box::new(ProxyTier::new(front, spec.app, spec.timeout, ctx)));
         let delay = ClientGroup::network_delay(ctx);
-        let head = tier.as_ref().map_or(Span::ZERO, |tier| tier.added_latency(delay));
-        let time = |warm| ServiceTimes::new(app, warm, spec.timeout).with_added_delay(head);
+        let proxy_latency = tier.as_ref().map_or(Span::ZERO, |tier| tier.added_latency(delay));
+        let time = |warm| ServiceTimes::new(app, warm, spec.timeout).with_added_delay(proxy_latency);
         let addressing = ctx.store.layout().network.addressing.get(&id);
         let group = ClientGroup {
             id,
@@ -126,7 +125,7 @@ impl ClientGroup {
             retries: Vec::new(),
             max_time_in_flight: time(app.warm_up.is_zero()).slowed_by(app.flaw.slower).max_in_flight() + delay,
             timeout_fractions: [false, true]
-                .map(|work| [false, true].map(|warm| time(warm).for_cpu_contention(work).timeout_fraction())),
+                .map(|contended| [false, true].map(|warm| time(warm).for_cpu_contention(contended).timeout_fraction())),
             time_at_risk: TimeAtRisk::default(),
             outage_start: None,
             single_requests: SingleRequests::default(),
@@ -155,40 +154,39 @@ impl ClientGroup {
         &mut self,
         changed_node: Option<NodeId>,
         backends: &Backends,
-        views: &mut RoutingTables,
+        routing: &mut RoutingTables,
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
-        // If the clients shared one request fraction for all pods until now, their per-pod fractions are missing. Then
-        // recompute every client, not only those on `changed_node`.
+        // Leaving the optimization for thousands of pods requires recomputing all clients, not only one node's.
         let changed_node = if self.use_per_pod_traffic_split() { None } else { changed_node };
         match changed_node {
-            Some(node) => self.sync_client_on_node(node, backends, views, ledger, ctx),
-            None => self.add_and_remove_clients(backends, views, ledger, ctx),
+            Some(node) => self.sync_client_on_node(node, backends, routing, ledger, ctx),
+            None => self.add_and_remove_clients(backends, routing, ledger, ctx),
         }
         let affects_all_clients = self.initial_connections_opened && self.update_busy_connection_dist(backends, ctx);
         let changed_node = if affects_all_clients { None } else { changed_node };
-        let (places, app, client_count) = (self.affected_client_range(changed_node), self.app, self.clients.len());
-        for place in places.clone() {
-            let client = &mut self.clients[place];
+        let (indices, app, client_count) = (self.affected_client_range(changed_node), self.app, self.clients.len());
+        for index in indices.clone() {
+            let client = &mut self.clients[index];
             if !client.location.is_affected_by(changed_node) {
                 continue;
             }
             match (client.location.node(), &mut self.addressing) {
                 (Some(_), Some(addressing)) => {
                     let rate = ctx.spec.groups[self.id].highest_rate().as_f64() / client_count as f64;
-                    addressing.recompute_connect_outcomes(client, app, rate, backends, views, ctx);
+                    addressing.recompute_connect_outcomes(client, app, rate, backends, routing, ctx);
                 }
-                (Some(node), None) => client.connect_outcomes.recompute_from_node(node, app, views, backends),
+                (Some(node), None) => client.connect_outcomes.recompute_from_node(node, app, routing, backends),
                 (None, _) => {
                     client.connect_outcomes =
                         ConnectOutcomes::for_external_clients(app, ctx.spec.groups[self.id].timeout, backends, ctx);
                     self.target_classes = client.connect_outcomes.forwarding_classes();
                 }
             }
-            // Only TCP connections that kube-proxy translates leave conntrack entries that are never flushed.
-            let leaves_entries = || self.addressing.is_none() && !ctx.store.layout().network.has_ebpf_proxy;
-            if (!client.black_holed_pods.is_empty() || !client.connect_outcomes.failures.is_empty()) && leaves_entries()
+            // An unanswered connection leaves a conntrack entry only if it is TCP and goes through kube-proxy.
+            let uses_conntrack = || self.addressing.is_none() && !ctx.store.layout().network.has_ebpf_proxy;
+            if (!client.black_holed_pods.is_empty() || !client.connect_outcomes.failures.is_empty()) && uses_conntrack()
             {
                 client.black_holed_pods = client.connect_outcomes.black_holed_pods();
             }
@@ -200,21 +198,21 @@ impl ClientGroup {
         if self.mode == RequestMode::Streams {
             self.reopen_streams(backends, ledger, ctx);
         }
-        for place in places {
-            if self.clients[place].location.is_affected_by(changed_node) {
-                self.update_client_request_outcomes(place, backends, ctx);
+        for index in indices {
+            if self.clients[index].location.is_affected_by(changed_node) {
+                self.update_client_request_outcomes(index, backends, ctx);
             }
         }
         self.schedule_dns_or_conntrack_timer(ctx);
         self.refresh_changed_client_outcomes(backends, ctx);
         if let Some(tier) = &mut self.proxy_tier {
-            tier.refresh_connect_outcomes(&self.clients, self.id, backends, views, ctx);
+            tier.refresh_connect_outcomes(&self.clients, self.id, backends, routing, ctx);
         }
         self.update_request_distribution(backends);
         self.time_at_risk.set_loss_risks(self.id, self.loss_risks(), ctx.now, &mut ctx.out.facts);
         self.track_longest_outage(ledger, ctx.now);
         self.start_request_arrivals(ctx);
-        self.try_use_even_traffic_split(views, backends, ctx);
+        self.try_use_even_traffic_split(routing, backends, ctx);
         self.outcome_totals_changed = false;
     }
     /// Updates the distribution of busy connections for unbounded connection pools. Returns whether it changed.
@@ -223,17 +221,22 @@ impl ClientGroup {
         if spec.connections != Connections::LastUsed {
             return false;
         }
-        let of = (self.arrival_process.rate, self.clients.len(), backends.cpus_contended);
-        if self.cached_busy_distribution.as_ref().is_some_and(|(known, _)| *known == of) {
+        let key = (self.arrival_process.rate, self.clients.len(), backends.cpus_contended);
+        if self.cached_busy_distribution.as_ref().is_some_and(|(known, _)| *known == key) {
             return false;
         }
         let time = ServiceTimes::new(&ctx.spec.apps[self.backend_workload()], true, spec.timeout)
             .for_cpu_contention(backends.cpus_contended);
         let time = time.with_added_delay(self.proxy_tier_latency(ctx));
-        let busy =
-            Arc::new(BusyConnectionDistribution::new(spec.arrivals, of.0, of.1, time, ClientGroup::network_delay(ctx)));
+        let busy = Arc::new(BusyConnectionDistribution::new(
+            spec.arrivals,
+            key.0,
+            key.1,
+            time,
+            ClientGroup::network_delay(ctx),
+        ));
         self.clients.iter_mut().for_each(|client| client.pool.busy_distribution = Some(busy.clone()));
-        self.cached_busy_distribution = Some((of, busy));
+        self.cached_busy_distribution = Some((key, busy));
         true
     }
     /// Opens the initial connections of unbounded connection pools. Runs once, after all clients are known.
@@ -263,7 +266,7 @@ impl ClientGroup {
     fn affected_client_range(&self, changed_node: Option<NodeId>) -> Range<usize> {
         match (changed_node, self.clients.first().map(|client| client.location)) {
             (Some(node), Some(ClientLocation::Node(_))) => {
-                self.find_client(ClientLocation::Node(node)).map_or(0..0, |place| place..place + 1)
+                self.find_client(ClientLocation::Node(node)).map_or(0..0, |index| index..index + 1)
             }
             _ => 0..self.clients.len(),
         }
@@ -277,26 +280,25 @@ impl ClientGroup {
     pub(super) fn update_client_request_outcomes(&mut self, client_index: usize, backends: &Backends, ctx: &Ctx<'_>) {
         let client = &mut self.clients[client_index];
         let idempotent = ctx.spec.groups[self.id].idempotent;
-        let part = ClientRequestOutcomes::from_client(client, self.mode, idempotent, ctx.now, backends);
-        self.outcome_totals.replace_client(client.location, &client.contribution, &part);
-        if part.is_refilling_pool && !client.contribution.is_refilling_pool {
+        let outcomes = ClientRequestOutcomes::from_client(client, self.mode, idempotent, ctx.now, backends);
+        self.outcome_totals.replace_client(client.location, &client.contribution, &outcomes);
+        if outcomes.is_refilling_pool && !client.contribution.is_refilling_pool {
             client.sent_at_last_pool_update = self.keep_alive_sent;
         }
         self.outcome_totals_changed = true;
-        client.contribution = part;
+        client.contribution = outcomes;
         client.counted_conntrack_version = client.stale_conntrack.change_counter();
     }
-    /// Recomputes the outcome probabilities of clients whose stale conntrack entries have changed. With individually
-    /// simulated requests, it does so for every client whose state can change by sending requests, because nothing else
-    /// records changes to their connection pools.
+    /// Recomputes the loss probabilities of clients whose stale conntrack entries have changed. If requests are
+    /// simulated individually, pool changes are not tracked, so every client with varying outcomes is recomputed.
     fn refresh_changed_client_outcomes(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
         for location in self.outcome_totals.clients_with_varying_outcomes() {
-            let Ok(place) = self.find_client(location) else { continue };
-            let client = &self.clients[place];
+            let Ok(index) = self.find_client(location) else { continue };
+            let client = &self.clients[index];
             if self.mode == RequestMode::PerRequest
                 || client.counted_conntrack_version != client.stale_conntrack.change_counter()
             {
-                self.update_client_request_outcomes(place, backends, ctx);
+                self.update_client_request_outcomes(index, backends, ctx);
             }
         }
     }
@@ -304,11 +306,11 @@ impl ClientGroup {
     fn add_and_remove_clients(
         &mut self,
         backends: &Backends,
-        views: &mut RoutingTables,
+        routing: &mut RoutingTables,
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
-        let mut locations = self.client_locations(backends, views, ctx);
+        let mut locations = self.client_locations(backends, routing, ctx);
         locations.sort_unstable();
         let here = self.clients.iter().map(|client| client.location);
         if here.clone().eq(locations.iter().copied()) {
@@ -326,20 +328,20 @@ impl ClientGroup {
         &mut self,
         node: NodeId,
         backends: &Backends,
-        views: &mut RoutingTables,
+        routing: &mut RoutingTables,
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
         // Only clients that run directly on a node depend on its power and its kube-proxy rules to exist.
         let ClientPlacement::Pool(pool) = ctx.spec.groups[self.id].place else { return };
-        if backends.is_powered_in_pool(node, pool) && self.track_and_check_rules(node, views, ctx) {
+        if backends.is_powered_in_pool(node, pool) && self.track_and_check_rules(node, routing, ctx) {
             self.add_client(ClientLocation::Node(node), backends, ctx);
         } else {
             self.remove_client(ClientLocation::Node(node), backends, ledger, ctx);
         }
     }
     fn add_client(&mut self, location: ClientLocation, backends: &Backends, ctx: &Ctx<'_>) {
-        let Err(place) = self.find_client(location) else { return };
+        let Err(index) = self.find_client(location) else { return };
         let name = match location {
             ClientLocation::Node(node) => backends.node_name(node),
             ClientLocation::Pod(pod, _) => ctx.store.pods().name(pod),
@@ -361,24 +363,24 @@ impl ClientGroup {
             contribution: ClientRequestOutcomes::default(),
             sent_at_last_pool_update: self.keep_alive_sent,
         };
-        self.clients.insert(place, client);
+        self.clients.insert(index, client);
     }
     /// Whether kube-proxy has programmed the node. Also subscribes the client group to changes in those rules.
-    fn track_and_check_rules(&self, node: NodeId, views: &mut RoutingTables, ctx: &Ctx<'_>) -> bool {
-        views.track_proxy_rules(node, self.app, self.id, ctx).is_synced()
+    fn track_and_check_rules(&self, node: NodeId, routing: &mut RoutingTables, ctx: &Ctx<'_>) -> bool {
+        routing.track_proxy_rules(node, self.app, self.id, ctx).is_synced()
     }
-    fn client_locations(&self, backends: &Backends, views: &mut RoutingTables, ctx: &Ctx<'_>) -> Vec<ClientLocation> {
+    fn client_locations(&self, backends: &Backends, routing: &mut RoutingTables, ctx: &Ctx<'_>) -> Vec<ClientLocation> {
         match ctx.spec.groups[self.id].place {
             ClientPlacement::Pool(pool) => backends
                 .powered_on_nodes(pool)
-                .filter(|node| self.track_and_check_rules(*node, views, ctx))
+                .filter(|node| self.track_and_check_rules(*node, routing, ctx))
                 .map(ClientLocation::Node)
                 .collect(),
             ClientPlacement::App(app) => {
                 let location = |pod: &PodId| backends.pods[*pod].node().map(|node| ClientLocation::Pod(*pod, node));
                 let locations: Vec<ClientLocation> = backends.accepting_pods(app).iter().filter_map(location).collect();
                 for node in locations.iter().filter_map(|location| location.node()) {
-                    self.track_and_check_rules(node, views, ctx);
+                    self.track_and_check_rules(node, routing, ctx);
                 }
                 locations
             }
@@ -400,11 +402,11 @@ impl ClientGroup {
             }
             ClientLocation::Node(_) | ClientLocation::Outside => false,
         };
-        let Ok(place) = self.find_client(location) else { return };
+        let Ok(index) = self.find_client(location) else { return };
         if !finishes {
             self.abandon_requests_of(location, backends, ledger, ctx);
         }
-        let client = self.clients.remove(place);
+        let client = self.clients.remove(index);
         self.outcome_totals.remove_client(location, &client.contribution);
         if self.mode == RequestMode::Streams {
             let streams: u64 = client.pool.open_count();
@@ -419,19 +421,19 @@ impl ClientGroup {
         let missing = u64::from(count).saturating_sub(self.clients.iter().map(|client| client.pool.open_count()).sum());
         let can_keep_stream =
             |index: &usize| self.clients[*index].connect_outcomes.connection_stays_open_chance(backends) > 0.0;
-        let places: Vec<usize> = (0..self.clients.len()).filter(can_keep_stream).collect();
-        let mut willing = places.len() as u64;
-        if missing == 0 || willing == 0 {
+        let indices: Vec<usize> = (0..self.clients.len()).filter(can_keep_stream).collect();
+        let mut clients_left = indices.len() as u64;
+        if missing == 0 || clients_left == 0 {
             return;
         }
         let mut draw = ctx.draw(Purpose::Connections, self.name, self.interval_count);
         self.interval_count += 1;
         let mut left = missing;
-        for place in places {
-            let part = draw.binomial(left, 1.0 / willing as f64);
-            (left, willing) = (left - part, willing - 1);
+        for place in indices {
+            let opened = draw.binomial(left, 1.0 / clients_left as f64);
+            (left, clients_left) = (left - opened, clients_left - 1);
             let client = &mut self.clients[place];
-            client.pool.size = client.pool.open_count() + part;
+            client.pool.size = client.pool.open_count() + opened;
             client.pool.open_initial_connections(&client.connect_outcomes, backends, &mut draw);
         }
         ledger.sent += missing;
@@ -461,14 +463,16 @@ impl ClientGroup {
     }
     /// Drops expired conntrack entries. Returns when requests next start or stop hitting the remaining ones.
     fn expire_conntrack_entries(&mut self, now: Time) -> Option<Time> {
-        let restless = self.outcome_totals.clients_with_varying_outcomes();
-        if restless.is_empty() {
+        let varying = self.outcome_totals.clients_with_varying_outcomes();
+        if varying.is_empty() {
             return None;
         }
-        let places: Vec<usize> = restless.into_iter().filter_map(|location| self.find_client(location).ok()).collect();
-        let last = places.iter().filter_map(|place| self.clients[*place].stale_conntrack.expire(now)).max();
-        let next =
-            places.iter().filter_map(|place| self.clients[*place].stale_conntrack.next_misrouting_change_at(now)).min();
+        let indices: Vec<usize> = varying.into_iter().filter_map(|location| self.find_client(location).ok()).collect();
+        let last = indices.iter().filter_map(|index| self.clients[*index].stale_conntrack.expire(now)).max();
+        let next = indices
+            .iter()
+            .filter_map(|index| self.clients[*index].stale_conntrack.next_misrouting_change_at(now))
+            .min();
         next.or(last)
     }
     pub(super) fn is_current_dns_or_conntrack_timer(&self, generation: Generation) -> bool {

@@ -25,8 +25,8 @@ pub(super) enum RequestStage {
     /// The request is in transit to the pod: it was sent less than one network delay ago.
     InTransit,
     Processing,
-    /// The request waits in the listen backlog because shared CPUs are contended. The `Span` is the wait for `accept`,
-    /// so the request arrived less than that long ago.
+    /// The request waits in the listen backlog during CPU contention. The `Span` is the time until the server accepts
+    /// it.
     ListenBacklog(Span),
 }
 

@@ -1,7 +1,7 @@
-//! Interrupts in-flight requests that were already counted as answered.
+//! Fails or resends the requests that are in flight when a pod or connection fails.
 //!
-//! Requests are counted per time interval, by send time. When a pod or connection fails, the service time distribution
-//! determines how many of each recent interval's requests are still in flight. The intervals are not counted again.
+//! A request is first counted as answered as soon as it is sent. On a failure, the service time distribution gives the
+//! number of recently sent requests that are still in flight, and the totals are corrected for them.
 
 use super::backends::Backends;
 use super::batches::{InFlightRequestBatch, RequestBatch};
@@ -48,20 +48,20 @@ impl ClientGroup {
         if self.resends_requests_to_another_pod(backends, ctx) {
             return;
         }
-        let at_end = self.proxy_tier.is_some() && backends.workload_of(pod) == self.backend_workload();
+        let is_behind_proxy = self.proxy_tier.is_some() && backends.workload_of(pod) == self.backend_workload();
         let (service_times, delay) = self.service_times_and_delay(pod, backends, ctx);
         let periods = self.endpoint_periods_of(pod);
-        let part = move |past: &InFlightRequestBatch| past.request_fraction_at_pod(pod, &periods);
-        let selection = InFlightSelection { affected_fraction: &part, delay, service_times };
+        let fraction = move |past: &InFlightRequestBatch| past.request_fraction_at_pod(pod, &periods);
+        let selection = InFlightSelection { affected_fraction: &fraction, delay, service_times };
         let closes = matches!(interruption, Interruption::CloseListener | Interruption::CloseAnnounced);
         let backlog = RequestStage::ListenBacklog(self.accept_backlog_delay(ctx));
         for stage in [RequestStage::InTransit, RequestStage::Processing].into_iter().chain(closes.then_some(backlog)) {
             let spec = &ctx.spec.groups[self.id];
             let outcome = match &self.proxy_tier {
-                Some(tier) if at_end => tier.outcome_of_backend_failure(interruption, stage, spec.idempotent),
+                Some(tier) if is_behind_proxy => tier.outcome_of_backend_failure(interruption, stage, spec.idempotent),
                 Some(_) | None => in_flight_outcome(interruption, stage, spec.connections, spec.idempotent),
             };
-            let outcome = if stage == RequestStage::InTransit && !at_end {
+            let outcome = if stage == RequestStage::InTransit && !is_behind_proxy {
                 self.outcome_after_balancer_retry(outcome, ctx)
             } else {
                 outcome
@@ -73,7 +73,7 @@ impl ClientGroup {
             // Forget the pod's recent requests: none is in flight now, and a later failure must not count them.
             self.remove_pod_from_request_history(pod, ctx.now);
         }
-        if !at_end && !matches!(interruption, Interruption::BlackHole | Interruption::AnnounceClose) {
+        if !is_behind_proxy && !matches!(interruption, Interruption::BlackHole | Interruption::AnnounceClose) {
             self.clients.iter_mut().for_each(|client| client.pool.close_connections_to(pod, backends));
         }
     }
@@ -116,26 +116,25 @@ impl ClientGroup {
         if matches!(target, LbTarget::Node(_)) && ctx.spec.groups[self.id].place != ClientPlacement::Outside {
             return;
         }
-        let through = LbTargetRequestFilter::new(target, self.app, backends, ctx.now);
-        // Search only the per-pod request lists: traffic through a load balancer never uses `TrafficSplit::Even`.
+        let filter = LbTargetRequestFilter::new(target, self.app, backends, ctx.now);
         let before = self
             .in_flight_intervals
             .iter()
-            .flat_map(|past| through.request_shares_via_target(&past.shares, past.requests.from));
+            .flat_map(|past| filter.request_shares_via_target(&past.shares, past.requests.from));
         let Some(pod) =
-            through.request_shares_via_target(&self.shares, ctx.now).chain(before).next().map(|share| share.pod)
+            filter.request_shares_via_target(&self.shares, ctx.now).chain(before).next().map(|share| share.pod)
         else {
             return;
         };
-        let part = |past: &InFlightRequestBatch| through.request_fraction_via_target(past);
-        let selection = self.select_in_flight(pod, &part, backends, ctx);
+        let fraction = |past: &InFlightRequestBatch| filter.request_fraction_via_target(past);
+        let selection = self.select_in_flight(pod, &fraction, backends, ctx);
         let spec = &ctx.spec.groups[self.id];
-        let of = |stage| in_flight_outcome(interruption, stage, spec.connections, spec.idempotent);
-        let in_transit = self.outcome_after_balancer_retry(of(RequestStage::InTransit), ctx);
-        let processing = of(RequestStage::Processing);
+        let outcome_at = |stage| in_flight_outcome(interruption, stage, spec.connections, spec.idempotent);
+        let in_transit = self.outcome_after_balancer_retry(outcome_at(RequestStage::InTransit), ctx);
+        let processing = outcome_at(RequestStage::Processing);
         self.apply_in_flight_outcome(None, in_transit, RequestStage::InTransit, selection, ledger, ctx);
         self.apply_in_flight_outcome(None, processing, RequestStage::Processing, selection, ledger, ctx);
-        self.in_flight_intervals.iter_mut().for_each(|past| through.remove_target_requests_from(past));
+        self.in_flight_intervals.iter_mut().for_each(|past| filter.remove_target_requests_from(past));
     }
 
     /// Fails the in-flight requests of clients on a node that has lost its network link.
@@ -348,8 +347,9 @@ impl ClientGroup {
         ledger.ok += streams - lost;
         if lost > 0 {
             let (from, to) = (ctx.now, ctx.now);
-            let flow = RequestBatch { from, to, count: lost, expected_count: lost as f64, ..RequestBatch::default() };
-            self.retry_or_count_as_lost((pod, LossCause::StreamDropped), flow, ledger, ctx);
+            let dropped =
+                RequestBatch { from, to, count: lost, expected_count: lost as f64, ..RequestBatch::default() };
+            self.retry_or_count_as_lost((pod, LossCause::StreamDropped), dropped, ledger, ctx);
             let lasting = ClientGroup::network_delay(ctx).max(Span::nanos(1));
             self.time_at_risk.add_period_at_risk(ctx.now - lasting, ctx.now);
             ctx.note(Fact::Exposed { group: self.id, pod, loss: LossCause::StreamDropped, lasting });

@@ -1,8 +1,8 @@
 //! Decides which requests are answered or lost during a time interval in which nothing changed for their clients.
 //!
-//! Arrivals are counted and then split over the loss causes, with one binomial sample per cause in a fixed order. The
-//! remainder are answered. This is exact for Poisson arrivals if requests do not influence endpoint selection (marking
-//! of a Poisson process). Missing or unhealthy keep-alive connections are few, so they are simulated individually.
+//! The number of requests is sampled first. One binomial sample per loss cause, in a fixed order, then gives the lost
+//! ones, and the rest are answered. This is exact for Poisson arrivals if requests do not influence endpoint selection.
+//! Missing or broken keep-alive connections are few, so each is simulated individually.
 
 use super::backends::Backends;
 use super::batches::{InFlightRequestBatch, RequestBatch, sample_losses_by_cause};
@@ -54,8 +54,7 @@ impl ClientGroup {
         let (retries_left, is_cpu_contended) = (ctx.spec.groups[self.id].retries, backends.cpus_contended);
         let mut fresh = RequestBatch { from, to, retries_left, is_cpu_contended, ..RequestBatch::default() };
         if self.mode == RequestMode::PerRequest {
-            // Individually simulated requests get their outcomes from events, so only record their distribution over
-            // pods.
+            // Individually simulated requests are counted by their own events. Record only which pods get requests.
             return self.record_answered_batch(fresh);
         }
         self.interval_count += 1;
@@ -71,25 +70,25 @@ impl ClientGroup {
         ledger.sent += fresh.count;
         ledger.attempts += fresh.count;
         self.count_batch_outcomes(fresh, &mut rngs, backends, ledger, ctx);
-        while let Some(flow) = self.take_due_retries(from, to, &mut rngs) {
-            ledger.attempts += if flow.is_resend { 0 } else { flow.count };
-            ledger.in_flight -= flow.count;
-            self.count_batch_outcomes(flow, &mut rngs, backends, ledger, ctx);
+        while let Some(retried) = self.take_due_retries(from, to, &mut rngs) {
+            ledger.attempts += if retried.is_resend { 0 } else { retried.count };
+            ledger.in_flight -= retried.count;
+            self.count_batch_outcomes(retried, &mut rngs, backends, ledger, ctx);
         }
     }
 
     /// Removes and returns the next batch of retries that is due before `to`, splitting a batch if necessary.
     fn take_due_retries(&mut self, from: Time, to: Time, rngs: &mut RequestOutcomeRngs) -> Option<RequestBatch> {
-        let place = self.retries.iter().position(|flow| flow.from < to)?;
-        let whole = self.retries[place];
+        let index = self.retries.iter().position(|batch| batch.from < to)?;
+        let whole = self.retries[index];
         if whole.to <= to {
-            self.retries.remove(place);
+            self.retries.remove(index);
             return Some(RequestBatch { from: whole.from.max(from), to: whole.to.max(from), ..whole });
         }
         let share = to.since(whole.from).as_secs_f64() / whole.to.since(whole.from).as_secs_f64();
         let count = rngs.outcomes.binomial(whole.count, share);
         let mean = whole.expected_count * share;
-        self.retries[place] =
+        self.retries[index] =
             RequestBatch { from: to, count: whole.count - count, expected_count: whole.expected_count - mean, ..whole };
         Some(RequestBatch { from: whole.from.max(from), to, count, expected_count: mean, ..whole })
     }
@@ -142,24 +141,24 @@ impl ClientGroup {
         backends: &Backends,
     ) -> Vec<(LossRisk, u64, f64)> {
         let weight = 1.0 / self.clients.len() as f64;
-        let mut classes: Vec<(LossRisk, f64)> =
+        let mut failures: Vec<(LossRisk, f64)> =
             self.outcome_totals.connect_failure_probabilities().map(|(risk, part)| (risk, part * weight)).collect();
         for location in self.outcome_totals.clients_with_varying_outcomes() {
-            let Ok(place) = self.find_client(location) else { continue };
-            let client = &mut self.clients[place];
+            let Ok(index) = self.find_client(location) else { continue };
+            let client = &mut self.clients[index];
             // Record stale conntrack entries first: those created in this time interval already affect its own
             // requests.
             client.record_stale_conntrack(batch, batch.expected_count * weight);
-            let picks = client.connect_outcomes_between(batch.from, batch.to, backends);
-            classes.extend(picks.failures.iter().map(|(risk, part)| (*risk, part * weight)));
+            let outcomes = client.connect_outcomes_between(batch.from, batch.to, backends);
+            failures.extend(outcomes.failures.iter().map(|(risk, part)| (*risk, part * weight)));
         }
         if batch.count == 0 {
-            return expected_losses_by_cause(&classes, batch.expected_count);
+            return expected_losses_by_cause(&failures, batch.expected_count);
         }
-        classes.sort_by_key(|(risk, _)| loss_risk_sort_key(risk));
-        sum_adjacent_duplicates(&mut classes);
+        failures.sort_by_key(|(risk, _)| loss_risk_sort_key(risk));
+        sum_adjacent_duplicates(&mut failures);
         let all_fail = !self.outcome_totals.any_client_can_connect();
-        sample_losses_by_cause(&classes, batch.count, batch.expected_count, all_fail, &mut rngs.outcomes)
+        sample_losses_by_cause(&failures, batch.count, batch.expected_count, all_fail, &mut rngs.outcomes)
     }
 
     #[inline(never)]
@@ -170,10 +169,10 @@ impl ClientGroup {
         backends: &Backends,
         ctx: &Ctx<'_>,
     ) -> Vec<(LossRisk, u64, f64)> {
-        let all = self.clients.len();
+        let clients = self.clients.len();
         let idempotent = ctx.spec.groups[self.id].idempotent;
         self.keep_alive_sent = (self.keep_alive_sent.0 + batch.count, self.keep_alive_sent.1 + batch.expected_count);
-        let (mut left, mut others) = (batch.count, all);
+        let (mut left, mut others) = (batch.count, clients);
         let mut lost = Vec::new();
         if self.outcome_totals.is_unchanged_by_requests() {
             return lost;
@@ -182,31 +181,31 @@ impl ClientGroup {
         locations.extend(self.outcome_totals.clients_reopening_connections(rngs.changed_node));
         locations.sort_unstable();
         for location in locations.iter().copied() {
-            let Ok(place) = self.find_client(location) else { continue };
-            let client = &mut self.clients[place];
+            let Ok(index) = self.find_client(location) else { continue };
+            let client = &mut self.clients[index];
             if client.pool.is_full_and_healthy(backends) {
                 continue;
             }
             let (sent, mean) = if client.is_refilling_pool() {
                 let (count, mean) = client.take_requests_since_last_call(self.keep_alive_sent);
-                (rngs.outcomes.binomial(count, 1.0 / all as f64), mean / all as f64)
+                (rngs.outcomes.binomial(count, 1.0 / clients as f64), mean / clients as f64)
             } else {
                 let sent = rngs.outcomes.binomial(left, 1.0 / others as f64);
                 (left, others) = (left - sent, others - 1);
-                (sent, batch.expected_count / all as f64)
+                (sent, batch.expected_count / clients as f64)
             };
-            let astray = (!client.stale_conntrack.is_empty())
+            let misrouted = (!client.stale_conntrack.is_empty())
                 .then(|| client.connect_outcomes_between(batch.from, batch.to, backends).into_owned());
-            let used = client.pool.send_requests(
+            let losses = client.pool.send_requests(
                 RequestCount { sent, expected: mean },
-                astray.as_ref().unwrap_or(&client.connect_outcomes),
+                misrouted.as_ref().unwrap_or(&client.connect_outcomes),
                 backends,
                 idempotent,
                 &mut rngs.connections,
             );
-            lost.extend(used.lost);
-            client.record_stale_conntrack(batch, used.expected_attempts);
-            self.update_client_request_outcomes(place, backends, ctx);
+            lost.extend(losses.lost);
+            client.record_stale_conntrack(batch, losses.expected_attempts);
+            self.update_client_request_outcomes(index, backends, ctx);
         }
         if !locations.is_empty() {
             self.update_request_distribution(backends);
@@ -233,12 +232,13 @@ impl ClientGroup {
                 is_resend: false,
                 ..batch
             };
-            // Requests that failed in the same time interval are retried as one batch, whatever the cause.
-            let together = |batch: &&mut RequestBatch| {
+            // Merge these retries into a waiting batch with the same send times and retries left, whatever made it
+            // fail.
+            let can_merge = |batch: &&mut RequestBatch| {
                 (batch.from, batch.to, batch.retries_left, batch.is_resend)
                     == (again.from, again.to, again.retries_left, again.is_resend)
             };
-            match self.retries.iter_mut().find(together) {
+            match self.retries.iter_mut().find(can_merge) {
                 Some(batch) => {
                     (batch.count, batch.expected_count) =
                         (batch.count + again.count, batch.expected_count + again.expected_count)
@@ -293,9 +293,9 @@ impl ClientGroup {
     }
     /// Returns the fraction of served requests that exceed the client's timeout.
     fn request_timeout_fraction(&self, backends: &Backends, ctx: &Ctx<'_>) -> f64 {
-        let given_up = self.timeout_fractions[usize::from(backends.cpus_contended)];
-        let of = |share: &RequestShare| match backends.serving_profile(share.pod).slowdown_factor {
-            1 => share.fraction * given_up[usize::from(backends.pods[share.pod].is_at_full_speed())],
+        let timed_out = self.timeout_fractions[usize::from(backends.cpus_contended)];
+        let timed_out_at_pod = |share: &RequestShare| match backends.serving_profile(share.pod).slowdown_factor {
+            1 => share.fraction * timed_out[usize::from(backends.pods[share.pod].is_at_full_speed())],
             _ => {
                 let times = self.end_to_end_times(share.pod, backends, ctx);
                 share.fraction * times.for_cpu_contention(backends.cpus_contended).timeout_fraction()
@@ -303,20 +303,19 @@ impl ClientGroup {
         };
         match &self.shares {
             TrafficSplit::PerPod(shares) if shares.is_empty() => 0.0,
-            // Fast path: no pod is slowed down, so the same fraction of requests times out on every pod.
+            // Fast path: if no pod has ever been slowed down, the same fraction of requests times out on every pod.
             TrafficSplit::PerPod(_) | TrafficSplit::Even(_)
                 if !backends.has_slow_replica_set && !backends.has_had_slow_pod =>
             {
-                given_up[usize::from(true)]
+                timed_out[usize::from(true)]
             }
-            TrafficSplit::PerPod(shares) => shares.iter().map(of).sum::<f64>().min(1.0),
-            TrafficSplit::Even(_) => self.current_request_shares().iter().map(of).sum::<f64>().min(1.0),
+            TrafficSplit::PerPod(shares) => shares.iter().map(timed_out_at_pod).sum::<f64>().min(1.0),
+            TrafficSplit::Even(_) => self.current_request_shares().iter().map(timed_out_at_pod).sum::<f64>().min(1.0),
         }
     }
 }
 
-/// Returns the expected number of lost requests per cause, for a time interval in which no request was actually sent.
-/// The losses are not attributed to pods.
+/// Returns `(cause, 0, expected losses)` for each cause, summed over pods. Used when the sampled request count is zero.
 fn expected_losses_by_cause(
     loss_probabilities: &[(LossRisk, f64)],
     expected_requests: f64,

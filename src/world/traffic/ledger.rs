@@ -21,9 +21,9 @@ pub struct RequestTotals {
     /// Number of attempts: one per request plus one per retry. Transparent resends by the client library are not
     /// counted.
     pub attempts: u64,
-    /// Expected number of lost requests over random arrivals and endpoint choices, given this run's cluster history.
-    /// For individually simulated requests, losses to interruptions, overload or an exhausted retry budget count as
-    /// observed.
+    /// The mean number of lost requests if this run's cluster events were repeated with other random request times and
+    /// endpoint picks. With individually simulated requests, losses to interruptions, overload or an exhausted retry
+    /// budget are added as they occurred.
     pub expected_lost: f64,
     /// Total time during which a request could have been dropped, independent of the request rate.
     pub exposed: Span,
@@ -41,7 +41,7 @@ pub struct Latency {
     pub p50: Span,
     /// The 99th percentile latency.
     pub p99: Span,
-    /// Estimated maximum latency: the quantile that one answered request is expected to exceed.
+    /// Estimated maximum latency: of all answered requests, one is expected to take longer than this.
     pub max: Span,
 }
 

@@ -69,9 +69,8 @@ impl Traffic {
         }
     }
 
-    /// Regroups the node with the targets of the workload's load balancer that forward connections in the same way,
-    /// after its kube-proxy rules changed. Returns whether it moved to another class. Call `count_requests_until_now`
-    /// first and `recompute_connect_outcomes` afterwards.
+    /// Recomputes how a load balancer target node forwards connections, after its kube-proxy rules changed. Returns
+    /// whether that changed. Call `count_requests_until_now` first and `recompute_connect_outcomes` afterwards.
     pub(super) fn reclassify_node_target(&mut self, node: NodeId, app: AppId, ctx: &Ctx<'_>) -> bool {
         let Some(before) = self.forwarding_class_of(node, app) else { return false };
         self.assign_forwarding_class(node, app, ctx);
@@ -210,8 +209,7 @@ impl LbTargetRequestFilter {
     }
 }
 
-/// Returns how many load balancer targets carried the requests in `share`. `interval` is the past time interval in
-/// which those requests were sent.
+/// Returns over how many load balancer targets the requests in `share` were spread when the batch `interval` was sent.
 fn lb_target_count_of_share(share: &RequestShare, interval: &InFlightRequestBatch) -> u32 {
     match share.via {
         LbEntryTarget::Direct | LbEntryTarget::Node(_) => 1,

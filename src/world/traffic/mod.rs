@@ -106,42 +106,42 @@ use crate::world::tables::serving::Serving;
 pub enum TrafficEvent {
     /// A pod's process starts listening for connections.
     Listens {
-        /// The pod whose process the event is for.
+        /// The pod whose process starts listening.
         pod: PodId,
         /// Identifies one run of the pod's process. The event is ignored if that run has ended.
         process: u32,
     },
     /// A pod's process starts handling SIGTERM.
     Reacts {
-        /// The pod whose process the event is for.
+        /// The pod whose process handles SIGTERM.
         pod: PodId,
         /// Identifies one run of the pod's process. The event is ignored if that run has ended.
         process: u32,
     },
     /// A draining process has announced its shutdown on all connections and stops accepting new ones.
     Closes {
-        /// The pod whose process the event is for.
+        /// The pod whose process stops accepting connections.
         pod: PodId,
         /// Identifies one run of the pod's process. The event is ignored if that run has ended.
         process: u32,
     },
     /// A process has answered its last request, and exits.
     Exits {
-        /// The pod whose process the event is for.
+        /// The pod whose process exits.
         pod: PodId,
         /// Identifies one run of the pod's process. The event is ignored if that run has ended.
         process: u32,
     },
     /// A process finishes its warm-up period and serves at full speed.
     WarmedUp {
-        /// The pod whose process the event is for.
+        /// The pod whose process has warmed up.
         pod: PodId,
         /// Identifies one run of the pod's process. The event is ignored if that run has ended.
         process: u32,
     },
     /// A process with a concurrency limit finishes one request, which frees a worker.
     Frees {
-        /// The pod whose process the event is for.
+        /// The pod whose process finishes a request.
         pod: PodId,
         /// Identifies one run of the pod's process. The event is ignored if that run has ended.
         process: u32,
@@ -151,15 +151,15 @@ pub enum TrafficEvent {
         /// The client group (identical clients of one workload) that the event is for.
         group: GroupId,
     },
-    /// A period of contention on the CPUs shared by all hosts ends, unless it was extended.
+    /// A period of CPU contention between nodes that share one physical machine ends, unless it was extended.
     ProcessorsRest,
-    /// kube-proxy commits a node's nat table, which starts forwarding to a Service's first endpoint.
+    /// kube-proxy commits a node's iptables nat table. A Service that had no endpoints becomes reachable from the node.
     Forwards {
         /// The node whose nat table is committed.
         node: NodeId,
     },
-    /// A client group's new connections start or stop hitting stale conntrack entries, or one of its clients replaces
-    /// its stale pod addresses.
+    /// A client group's chances of connecting change with time: stale conntrack entries start or stop misrouting its
+    /// connections, or a client's DNS lookup is due.
     StaleEnds {
         /// The client group (identical clients of one workload) that the event is for.
         group: GroupId,
@@ -177,27 +177,27 @@ pub enum TrafficEvent {
     Answered {
         /// The client group (identical clients of one workload) that sent the request.
         group: GroupId,
-        /// The request's index in its client group's slab of individually simulated requests.
+        /// The request's slot in its client group's table of unfinished requests.
         call: u32,
-        /// The generation of the request's slab entry. The event is ignored if that entry has since been freed.
+        /// Identifies one use of the table slot `call`. The event is ignored if the slot has been freed since.
         generation: u32,
     },
     /// An individually simulated request reaches the client's timeout.
     GivesUp {
         /// The client group (identical clients of one workload) that sent the request.
         group: GroupId,
-        /// The request's index in its client group's slab of individually simulated requests.
+        /// The request's slot in its client group's table of unfinished requests.
         call: u32,
-        /// The generation of the request's slab entry. The event is ignored if that entry has since been freed.
+        /// Identifies one use of the table slot `call`. The event is ignored if the slot has been freed since.
         generation: u32,
     },
     /// A client retries an individually simulated request.
     Retries {
         /// The client group (identical clients of one workload) that sent the request.
         group: GroupId,
-        /// The request's index in its client group's slab of individually simulated requests.
+        /// The request's slot in its client group's table of unfinished requests.
         call: u32,
-        /// The generation of the request's slab entry. The event is ignored if that entry has since been freed.
+        /// Identifies one use of the table slot `call`. The event is ignored if the slot has been freed since.
         generation: u32,
     },
 }
@@ -220,7 +220,7 @@ pub struct Traffic {
     apps_failing_to_listen: Vec<AppId>,
     /// Nodes that are CPU-starved, so their pods take twice as long per request.
     cpu_starved_nodes: Vec<NodeId>,
-    /// When the current contention on the CPUs shared by all hosts ends.
+    /// When the current period of CPU contention ends, in a cluster whose nodes all run on one physical machine.
     cpu_contention_until: Time,
     skips_latency_percentiles: bool,
     /// The periods in which no pod of cluster DNS answered.
@@ -243,23 +243,23 @@ impl Traffic {
             }
         }
         let ids: Vec<GroupId> = ctx.spec.groups.ids().collect();
-        let mut asking: IdVec<AppId, Vec<GroupId>> = ctx.spec.apps.ids().map(|_| Vec::new()).collect();
-        let mut seated = asking.clone();
+        let mut by_target: IdVec<AppId, Vec<GroupId>> = ctx.spec.apps.ids().map(|_| Vec::new()).collect();
+        let mut by_client = by_target.clone();
         for (id, group) in ctx.spec.groups.entries() {
-            asking[group.app].push(id);
-            if let Some(front) = group.via.filter(|front| *front != group.app) {
-                asking[front].push(id);
+            by_target[group.app].push(id);
+            if let Some(proxy) = group.via.filter(|proxy| *proxy != group.app) {
+                by_target[proxy].push(id);
             }
             if let ClientPlacement::App(app) = group.place {
-                seated[app].push(id);
+                by_client[app].push(id);
             }
         }
         let mut traffic = Traffic {
             backends,
             routing_tables: RoutingTables::default(),
             rule_changes: ProxyRuleChanges::default(),
-            groups_by_target_app: Arc::new(asking),
-            groups_by_client_app: Arc::new(seated),
+            groups_by_target_app: Arc::new(by_target),
+            groups_by_client_app: Arc::new(by_client),
             groups: ids.iter().map(|id| ClientGroup::new(*id, ctx)).collect(),
             ledgers: ids.iter().map(|_| RequestTotals::default()).collect(),
             queues: PodQueues::new(),
@@ -280,8 +280,8 @@ impl Traffic {
         traffic
     }
 
-    /// Sets a node's node pool and its stable name, which keys random samples. Call this once per node: at launch, or
-    /// right after [`Traffic::begin`] for the initial nodes.
+    /// Sets a node's pool and the name that seeds its random samples. Call this once per node: at launch, or right
+    /// after [`Traffic::begin`] for the initial nodes.
     pub fn name_node(&mut self, node: NodeId, name: Name, pool: Option<PoolId>, ctx: &mut Ctx<'_>) {
         self.backends.add_new_nodes(ctx);
         let runs_in_pool = |id: &GroupId| Some(ctx.spec.groups[*id].place) == pool.map(ClientPlacement::Pool);
@@ -362,19 +362,21 @@ impl Traffic {
         changes: &mut ProxyRuleChanges,
         ctx: &mut Ctx<'_>,
     ) {
-        // A node's first kube-proxy sync (from revision 0) adds a client, so it affects the clients on all nodes.
+        // A node's first kube-proxy sync adds a client, which changes the request rate of the clients on all nodes.
         self.count_requests_for_node((from != Revision(0)).then_some(node), &changes.groups, ctx);
         if self.routing_tables.update_proxy_rules(node, changes, from, to, ctx) {
             let mut draw = ctx.draw(Purpose::ProxySync, self.backends.node_name(node).part(1), to.0);
             ctx.after(NAT_COMMIT_DELAY.sample(&mut draw), Event::Traffic(TrafficEvent::Forwards { node }));
         }
         changes.apps.retain(|app| self.reclassify_node_target(node, *app, ctx));
-        let (views, backends, reclassified) = (&self.routing_tables, &self.backends, &changes.apps);
+        let (routing, backends, reclassified) = (&self.routing_tables, &self.backends, &changes.apps);
         changes.groups.retain(|id| {
             let group = &mut self.groups[*id];
-            let rests = group.depends_only_on_endpoints(ctx) && views.last_sync_kept_destinations(node, group.app)
+            let is_unaffected = group.depends_only_on_endpoints(ctx)
+                && routing.last_sync_kept_destinations(node, group.app)
                 || group.depends_only_on_lb_forwarding(ctx) && !reclassified.contains(&group.app);
-            from == Revision(0) || !rests && !group.apply_proxy_sync_to_even_split(node, from, to, views, backends, ctx)
+            from == Revision(0)
+                || !is_unaffected && !group.apply_proxy_sync_to_even_split(node, from, to, routing, backends, ctx)
         });
         self.recompute_connect_odds_for_node(Some(node), &changes.groups, ctx);
     }
@@ -387,7 +389,7 @@ impl Traffic {
         }
         self.recompute_connect_odds_for_node(Some(node), &groups, ctx);
     }
-    /// Marks the CPUs shared by all hosts as contended until `until`.
+    /// Reports that nodes which share one physical machine compete for its CPUs until `until`, which slows requests.
     pub fn processors_work(&mut self, until: Time, ctx: &mut Ctx<'_>) {
         if until <= self.cpu_contention_until.max(ctx.now) {
             return;
@@ -400,8 +402,7 @@ impl Traffic {
     fn is_cpu_contended(&self) -> bool {
         self.backends.cpus_contended
     }
-    /// Forces per-pod request shares even for very large workloads, so that tests can check that the equal-share
-    /// optimization does not change outcomes.
+    /// For tests: disables the optimization for workloads with thousands of pods. Results must be the same without it.
     #[cfg(test)]
     pub fn lists_crowds(&mut self, ctx: &mut Ctx<'_>) {
         self.backends.forces_per_pod_shares = true;
@@ -420,8 +421,8 @@ impl Traffic {
         if self.backends.cpus_contended == is_contended {
             return;
         }
-        let notices = |id: &GroupId| ctx.spec.apps[ctx.spec.groups[*id].app].latency_busy.is_some();
-        let groups: Vec<GroupId> = self.groups.ids().filter(notices).collect();
+        let is_slowed = |id: &GroupId| ctx.spec.apps[ctx.spec.groups[*id].app].latency_busy.is_some();
+        let groups: Vec<GroupId> = self.groups.ids().filter(is_slowed).collect();
         self.count_requests_until_now(&groups, ctx);
         self.backends.cpus_contended = is_contended;
         groups.iter().for_each(|id| self.groups[*id].update_unbounded_connection_pools(&self.backends, ctx));

@@ -16,20 +16,21 @@ pub(super) enum RequestMode {
 /// Whether the workload's concurrency limit can ever be reached, assuming that all in-flight requests go to one pod. A
 /// limit that is never reached needs no queue simulation.
 fn can_reach_concurrency_limit(app: AppId, spec: &Spec) -> bool {
-    let asked = &spec.apps[app];
-    let Some(limit) = asked.concurrency else { return false };
-    let longest =
-        |work| longest_modeled_duration(service_time_dist(asked, work)) * (2 * u64::from(asked.flaw.slower.max(1)));
+    let workload = &spec.apps[app];
+    let Some(limit) = workload.concurrency else { return false };
+    let longest = |contended| {
+        longest_modeled_duration(service_time_dist(workload, contended)) * (2 * u64::from(workload.flaw.slower.max(1)))
+    };
     let longest = longest(false).max(longest(true)).as_secs_f64();
     let groups = spec.groups.iter().filter(|group| group.app == app);
-    let under_way: f64 = groups
+    let in_flight: f64 = groups
         .map(|group| {
             let sent = group.highest_rate().as_f64() * f64::from(group.retries + 1);
             sent * (group.timeout.as_secs_f64() + longest)
         })
         .sum();
-    // Allow for bursts: with Poisson arrivals, in-flight requests stay below the mean plus ten standard deviations.
-    f64::from(limit) < under_way + 10.0 * libm::sqrt(under_way) + 10.0
+    // Allow for bursts of Poisson arrivals: ten standard deviations above the mean number of requests in flight.
+    f64::from(limit) < in_flight + 10.0 * libm::sqrt(in_flight) + 10.0
 }
 
 /// Selects how requests are simulated: individually if they affect each other through a pod's queue or a retry budget.

@@ -25,7 +25,7 @@ use crate::world::messages::fact::LossCause;
 const MAX_CONNECTIONS_OPENED_ONE_BY_ONE: u64 = 256;
 /// New pooled connections are sampled in at most this many batches, which interleaves their pods in the pool.
 const MAX_NEW_CONNECTION_BATCHES: u64 = 32;
-/// Maximum number of connection pool entries kept in order of use. Older ones are merged with others on the same path.
+/// Maximum number of connection groups that a pool keeps in order of use. Older ones are merged by destination.
 const MAX_MRU_ORDERED_POOL_ENTRIES: usize = 256;
 
 impl ConnectionPool {
@@ -52,7 +52,7 @@ impl ConnectionPool {
         draw: &mut Draw,
     ) -> ConnectionPoolLosses {
         let RequestCount { sent, expected: mean } = requests;
-        let mut used = ConnectionPoolLosses::default();
+        let mut losses = ConnectionPoolLosses::default();
         let mut left = sent;
         let shares: Vec<f64> =
             self.request_fractions_by_recency(busy).map(|(open, share)| share / open.count.max(1) as f64).collect();
@@ -61,26 +61,27 @@ impl ConnectionPool {
             if health == ConnectionHealth::Live {
                 continue;
             }
-            // The probability that any request uses this unhealthy connection. The first such request closes it.
-            let hit = |requests: f64| -libm::expm1(-requests * share);
-            let count = draw.binomial(open.count, hit(sent as f64)).min(left);
-            let expected = open.count as f64 * hit(mean);
+            // The probability that at least one of `requests` requests uses a given unhealthy connection, which closes
+            // it.
+            let chance_of_use = |requests: f64| -libm::expm1(-requests * share);
+            let count = draw.binomial(open.count, chance_of_use(sent as f64)).min(left);
+            let expected = open.count as f64 * chance_of_use(mean);
             open.count -= count;
             if let Some(loss) = health.loss_cause(idempotent) {
                 left -= count;
-                used.lost.push(((Some(open.path.pod), loss), count, expected));
+                losses.lost.push(((Some(open.path.pod), loss), count, expected));
             }
         }
         self.open.retain(|open| open.count > 0);
-        self.open_needed_connections(left, connect_odds, backends, busy, draw, &mut used);
+        self.open_needed_connections(left, connect_odds, backends, busy, draw, &mut losses);
         self.close_idle_connections(mean, busy, draw);
-        used
+        losses
     }
 
-    /// Opens connections for those of `requests` that find no idle connection.
+    /// Opens a connection for each of `requests` that finds no idle one.
     ///
-    /// Expected losses are based on the actual number of attempts. This is unbiased across seeds, because each attempt
-    /// is decided before its outcome.
+    /// Expected losses are computed from the sampled number of attempts. That is unbiased, because whether an attempt
+    /// is made does not depend on its own outcome.
     fn open_needed_connections(
         &mut self,
         requests: u64,
@@ -90,15 +91,15 @@ impl ConnectionPool {
         draw: &mut Draw,
         outcome: &mut ConnectionPoolLosses,
     ) {
-        let fills = connect_odds.connection_stays_open_chance(backends);
+        let stays_open = connect_odds.connection_stays_open_chance(backends);
         let mut tries = ConnectAttempts::default();
         let mut open: u64 = self.open_count();
-        let alone = open == 0;
-        let mut left = self.open_connections_in_bulk(requests, fills, &mut open, busy, draw, &mut tries);
+        let had_no_connection = open == 0;
+        let mut left = self.open_connections_in_bulk(requests, stays_open, &mut open, busy, draw, &mut tries);
         while left > 0 && busy.new_connection_fraction(open) > 0.0 {
             let (needs, fails) =
-                (busy.new_connection_fraction(open), busy.new_connection_fraction(open) * (1.0 - fills));
-            let succeeds = needs * fills;
+                (busy.new_connection_fraction(open), busy.new_connection_fraction(open) * (1.0 - stays_open));
+            let succeeds = needs * stays_open;
             let before = failures_before_success(succeeds, left, || draw.open_unit());
             tries.not_added_to_pool +=
                 draw.binomial(before, if succeeds < 1.0 { fails / (1.0 - succeeds) } else { 0.0 });
@@ -111,8 +112,8 @@ impl ConnectionPool {
         }
         tries.expected_total = (tries.added_to_pool + tries.not_added_to_pool) as f64;
         let first = outcome.lost.len();
-        assign_failure_causes(&tries, connect_odds, 1.0 - fills, draw, outcome);
-        if !alone {
+        assign_failure_causes(&tries, connect_odds, 1.0 - stays_open, draw, outcome);
+        if !had_no_connection {
             // A request whose new connection is black-holed is not lost. It waits for an open one to become idle.
             let tried = outcome.lost.split_off(first);
             outcome.lost.extend(tried.into_iter().filter(|((_, loss), ..)| *loss != LossCause::BlackHole));
@@ -156,16 +157,15 @@ impl ConnectionPool {
             return;
         }
         let connect_odds = &connect_odds.with_path_per_lb_target(backends);
-        // Interleave the new connections, so that each pod appears among the most recently used in proportion to its
-        // share.
+        // Open the connections in small portions, so that every pod appears among the most recently used ones.
         let portion = count.div_ceil(MAX_NEW_CONNECTION_BATCHES);
         let mut mixed: Vec<OpenConnectionGroup> = Vec::new();
         let mut left = count;
         while left > 0 {
-            let mut some = ConnectionPool::default();
-            some.open_connections(portion.min(left), connect_odds, backends, draw);
+            let mut opened = ConnectionPool::default();
+            opened.open_connections(portion.min(left), connect_odds, backends, draw);
             left -= portion.min(left);
-            mixed.append(&mut some.open);
+            mixed.append(&mut opened.open);
         }
         mixed.append(&mut self.open);
         let rest = mixed.split_off(mixed.len().min(MAX_MRU_ORDERED_POOL_ENTRIES));
@@ -234,7 +234,6 @@ impl ConnectionPool {
         }
         true
     }
-    /// Takes the most recently returned connection out of the pool.
     pub(super) fn pop_most_recent(&mut self) -> Option<ConnectionPath> {
         let open = self.open.first_mut()?;
         let path = open.path;

@@ -1,6 +1,7 @@
-//! Sums the outcome probabilities of a group's clients incrementally, so a change to one client updates only its part.
+//! Sums the success and loss probabilities of a group's clients, so that a change to one client updates only its part.
 //!
-//! Values are counted by their exact bit pattern, so the sums do not depend on the order or number of updates.
+//! Each distinct probability is stored with its number of occurrences. Rounding therefore does not depend on the order
+//! or number of updates.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -96,8 +97,8 @@ impl ClientOutcomeTotals {
             Some(_) | None => self.refilling_clients.iter().copied().filter(due).collect(),
         }
     }
-    /// Returns the connection failure probabilities, summed over all clients except those whose outcomes change with
-    /// each request or over time.
+    /// Returns each way in which a new connection fails, with its probability summed over the clients. Leaves out the
+    /// clients that `clients_with_varying_outcomes` returns.
     pub(super) fn connect_failure_probabilities(&self) -> impl Iterator<Item = (LossRisk, f64)> + '_ {
         self.failure_counts.iter().map(|((risk, share), count)| (*risk, f64::from_bits(*share) * *count as f64))
     }
@@ -111,7 +112,6 @@ impl ClientOutcomeTotals {
     pub(super) fn any_client_can_connect(&self) -> bool {
         self.connectable_client_count > 0
     }
-    /// Returns the distribution of answered requests by load balancer target and pod. The fractions sum to 1.
     pub(super) fn request_shares(&mut self) -> Arc<[RequestShare]> {
         self.shares.request_shares()
     }

@@ -18,8 +18,8 @@ use crate::world::tables::targets::LbTarget;
 
 /// Upper bound on how long a draining process waits to announce its shutdown on every connection.
 const MAX_SHUTDOWN_ANNOUNCE_TIME: Span = Span::mins(60);
-/// How long a draining process announces its shutdown to most-recently-used connection pools. Such a pool keeps spare
-/// connections that carry no request for minutes, which a server closes as idle instead of waiting for them.
+/// The longest time that a draining process sends `Connection: close` to clients with unbounded connection pools. Those
+/// keep spare connections idle for minutes, and a server closes idle connections instead of waiting for them.
 /// Source: rollproof's measurement of a Go server that sent `Connection: close` for 2 s and lost no request.
 const MRU_POOL_SHUTDOWN_WAIT: Span = Span::secs(2);
 
@@ -72,14 +72,15 @@ impl Traffic {
         ctx: &mut Ctx<'_>,
     ) -> bool {
         let group = &mut self.groups[group_id];
-        let looks = !group.depends_only_on_endpoints(ctx) || group.can_reach_pod(pod);
+        let needs_recompute = !group.depends_only_on_endpoints(ctx) || group.can_reach_pod(pod);
         if let Some(interruption) = interruption.filter(|_| group.sends_requests_to(self.backends.workload_of(pod))) {
             group.interrupt_pod_requests(pod, interruption, &self.backends, &mut self.ledgers[group_id], ctx);
         }
-        looks
+        needs_recompute
     }
 
-    /// Returns the client groups that send requests to the pod and, if `hosts_clients`, those that run in its workload.
+    /// Returns the client groups that a change to the pod can affect. If `hosts_clients` is set, this includes the
+    /// groups whose clients run in the pod's workload.
     fn client_groups_affected_by(&self, pod: PodId, hosts_clients: bool) -> Vec<GroupId> {
         let app = self.backends.workload_of(pod);
         let mut groups = Vec::new();
@@ -113,8 +114,8 @@ impl Traffic {
         let (name, number) = (ctx.store.pods().name(pod), process.generation());
         let serving = if process.serving == Serving::Silent { Serving::Refusing } else { process.serving };
         self.transition_pod_process(pod, ProcessStage::Starting, serving, None, ctx);
-        let sort = self.backends.serving_profile(pod);
-        if !sort.never_listens && !self.apps_failing_to_listen.contains(&sort.app) {
+        let profile = self.backends.serving_profile(pod);
+        if !profile.never_listens && !self.apps_failing_to_listen.contains(&profile.app) {
             self.schedule_listener_start(pod, name, number, ctx);
         }
     }
@@ -230,21 +231,24 @@ impl Traffic {
     /// Stops accepting connections and schedules the exit after the last response. Open streams block the exit until
     /// SIGKILL.
     pub(super) fn close_listener(&mut self, pod: PodId, interruption: Interruption, ctx: &mut Ctx<'_>) {
-        let (process, sort) = (self.backends.pods[pod], self.backends.serving_profile(pod));
-        let app = &ctx.spec.apps[sort.app];
-        let (fronts, wait_behind) = self.proxied_groups_and_drain_time(pod, ctx);
+        let (process, profile) = (self.backends.pods[pod], self.backends.serving_profile(pod));
+        let app = &ctx.spec.apps[profile.app];
+        let (proxied, proxied_wait) = self.proxied_groups_and_drain_time(pod, ctx);
         let of_app = || {
-            self.groups_by_target_app[sort.app].iter().map(|id| &self.groups[*id]).filter(|it| !fronts.contains(&it.id))
+            self.groups_by_target_app[profile.app]
+                .iter()
+                .map(|id| &self.groups[*id])
+                .filter(|it| !proxied.contains(&it.id))
         };
         let rate = of_app().map(|group| group.request_rate_to(pod)).sum::<f64>();
         let streams = of_app().map(|group| group.streams_to(pod)).sum::<u64>();
         let timeout = of_app().map(|group| ctx.spec.groups[group.id].timeout).max().unwrap_or(Span::ZERO);
-        let mut wait = wait_behind;
+        let mut wait = proxied_wait;
         if rate > 0.0 {
             let mut draw = ctx.draw(Purpose::InFlight, ctx.store.pods().name(pod), u64::from(process.generation()));
             let time = ServiceTimes::new(app, process.is_at_full_speed(), timeout)
                 .for_cpu_contention(self.backends.cpus_contended)
-                .slowed_by(sort.slowdown_factor);
+                .slowed_by(profile.slowdown_factor);
             wait = wait.max(time.time_to_last_response(rate, draw.unit()));
         }
         self.transition_pod_process(pod, ProcessStage::Closing, Serving::Closing, Some(interruption), ctx);
@@ -275,7 +279,7 @@ impl Traffic {
     /// Exits the pod's process, or checks again later if it has a concurrency limit and is still processing requests.
     pub(super) fn exit_when_idle(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let process = self.backends.pods[pod];
-        if self.queues.get(&pod).is_some_and(|desk| desk.busy_workers > 0) {
+        if self.queues.get(&pod).is_some_and(|queue| queue.busy_workers > 0) {
             let wait = ctx.spec.apps[self.backends.workload_of(pod)].latency.median().max(Span::millis(1));
             return ctx.after(wait, Event::Traffic(TrafficEvent::Exits { pod, process: process.generation() }));
         }
@@ -372,29 +376,29 @@ impl Traffic {
             .iter()
             .map(|id| &self.groups[*id])
             .filter(|it| includes_group(it));
-        let held: Vec<(u64, f64)> =
+        let loads: Vec<(u64, f64)> =
             groups.flat_map(|group| group.connection_loads_to(pod)).filter(|(_, rate)| *rate > 0.0).collect();
-        if held.is_empty() {
+        if loads.is_empty() {
             return Span::ZERO;
         }
         let process = self.backends.pods[pod];
         let mut draw = ctx.draw(Purpose::Connections, ctx.store.pods().name(pod), u64::from(process.generation()));
         let log_uniform = libm::log(draw.unit().max(f64::MIN_POSITIVE));
-        let all_told = |after: Span| {
-            let told =
+        let all_announced = |after: Span| {
+            let log_chance =
                 |(count, rate): &(u64, f64)| *count as f64 * libm::log(-libm::expm1(-rate * after.as_secs_f64()));
-            held.iter().map(told).sum::<f64>() >= log_uniform
+            loads.iter().map(log_chance).sum::<f64>() >= log_uniform
         };
-        // The time to drain the keep-alive connections depends on the request rate per connection. It lies between the
-        // results for the highest and the lowest rate, which are usually equal.
-        let connections: u64 = held.iter().map(|(count, _)| count).sum();
+        // Bound the drain time by the times that it would take if all connections had the highest or the lowest request
+        // rate. The two are usually equal, so the bisection below has little to do.
+        let connections: u64 = loads.iter().map(|(count, _)| count).sum();
         let requests = -libm::log(-libm::expm1(log_uniform / connections as f64));
-        let bounds = held
+        let bounds = loads
             .iter()
             .map(|(_, rate)| ((requests / rate * 1e9) as u64).min(MAX_SHUTDOWN_ANNOUNCE_TIME.as_nanos() - 1));
-        let low = bounds.clone().min().filter(|low| !all_told(Span::nanos(*low))).map_or(0, |low| low + 1);
-        let high = bounds.max().map(|high| high + 1).filter(|high| all_told(Span::nanos(*high)));
+        let low = bounds.clone().min().filter(|low| !all_announced(Span::nanos(*low))).map_or(0, |low| low + 1);
+        let high = bounds.max().map(|high| high + 1).filter(|high| all_announced(Span::nanos(*high)));
         let high = high.unwrap_or(MAX_SHUTDOWN_ANNOUNCE_TIME.as_nanos());
-        Span::nanos(bisect(low, high, |nanos| !all_told(Span::nanos(nanos))))
+        Span::nanos(bisect(low, high, |nanos| !all_announced(Span::nanos(nanos))))
     }
 }

@@ -1,8 +1,8 @@
-//! Requests that pass through a front tier: an ingress controller, or a frontend that calls the workload.
+//! Requests that pass through a proxy pod: an ingress controller, or a frontend that calls the workload.
 //!
-//! The client selects a front pod, which selects a backend pod from its own routing table or through its node's
-//! kube-proxy rules. The whole path is chosen when the request is sent, and the front pod adds its median latency. With
-//! Poisson arrivals, both selections mark a Poisson process, so per-interval counts are exact.
+//! The client picks a proxy pod, which picks a backend pod from its own routing table or through its node's kube-proxy
+//! rules. The whole path is chosen when the request is sent, and the proxy pod adds its median latency. Both picks are
+//! independent for each request, so with Poisson arrivals the request counts per path are exact.
 
 use super::backends::{Backends, ConnectResponse};
 use super::client::Client;
@@ -24,7 +24,7 @@ pub(super) struct ProxyTier {
     pub(super) backend_app: AppId,
     /// Time from sending a request until it reaches the backend pod: two network hops plus the proxying pod's latency.
     pub(super) delay_to_backend: Span,
-    /// For each proxying (front) pod, the probabilities that its backend connections succeed or fail. Sorted by pod.
+    /// For each proxy pod, the probabilities that its connections to the backend succeed or fail. Sorted by pod.
     outcomes_by_proxy_pod: Vec<(PodId, ConnectOutcomes)>,
     /// The ingress controller's routing settings. With `None`, the proxying pods use their nodes' kube-proxy rules.
     router: Option<RouterSpec>,
@@ -50,25 +50,24 @@ impl ProxyTier {
         self.delay_to_backend - delay
     }
 
-    /// Recomputes, for every proxying (front) pod that the clients can reach, the probabilities that its backend
-    /// connections succeed or fail.
+    /// For each proxy pod that the clients can reach, recomputes whether its connections to the backend succeed.
     pub(super) fn refresh_connect_outcomes(
         &mut self,
         clients: &[Client],
         group: GroupId,
         backends: &Backends,
-        views: &mut RoutingTables,
+        routing: &mut RoutingTables,
         ctx: &Ctx<'_>,
     ) {
-        let named =
+        let selectable =
             clients.iter().flat_map(|client| client.connect_outcomes.successes.iter().map(|(path, _)| path.pod));
-        let held = clients.iter().flat_map(|client| client.pool.open.iter().map(|open| open.path.pod));
-        let mut fronts: Vec<PodId> = named.chain(held).collect();
-        fronts.sort_unstable();
-        fronts.dedup();
-        self.outcomes_by_proxy_pod = fronts
+        let connected = clients.iter().flat_map(|client| client.pool.open.iter().map(|open| open.path.pod));
+        let mut proxy_pods: Vec<PodId> = selectable.chain(connected).collect();
+        proxy_pods.sort_unstable();
+        proxy_pods.dedup();
+        self.outcomes_by_proxy_pod = proxy_pods
             .into_iter()
-            .map(|front| (front, self.compute_connect_outcomes(front, group, backends, views, ctx)))
+            .map(|pod| (pod, self.compute_connect_outcomes(pod, group, backends, routing, ctx)))
             .collect();
     }
 
@@ -77,21 +76,21 @@ impl ProxyTier {
         proxy_pod: PodId,
         group: GroupId,
         backends: &Backends,
-        views: &mut RoutingTables,
+        routing: &mut RoutingTables,
         ctx: &Ctx<'_>,
     ) -> ConnectOutcomes {
-        let nowhere = |loss| ConnectOutcomes::always_failing((Some(proxy_pod), loss));
-        let Some(node) = backends.pods[proxy_pod].node() else { return nowhere(LossCause::BlackHole) };
+        let always_fails = |loss| ConnectOutcomes::always_failing((Some(proxy_pod), loss));
+        let Some(node) = backends.pods[proxy_pod].node() else { return always_fails(LossCause::BlackHole) };
         match &self.router {
             None => {
-                views.track_proxy_rules(node, self.backend_app, group, ctx);
-                ConnectOutcomes::for_client_on_node(node, self.backend_app, views, backends)
+                routing.track_proxy_rules(node, self.backend_app, group, ctx);
+                ConnectOutcomes::for_client_on_node(node, self.backend_app, routing, backends)
             }
             Some(router) => {
-                views.track_ingress_routes(proxy_pod, self.backend_app, group, ctx);
-                match views.ingress_endpoint_view(proxy_pod, self.backend_app).filter(|view| view.is_synced()) {
-                    // The ingress controller is listening but has no backends yet, so it returns 503.
-                    None => nowhere(LossCause::NoEndpoint),
+                routing.track_ingress_routes(proxy_pod, self.backend_app, group, ctx);
+                match routing.ingress_endpoint_view(proxy_pod, self.backend_app).filter(|view| view.is_synced()) {
+                    // An ingress controller that has not synced any endpoints yet answers with 503.
+                    None => always_fails(LossCause::NoEndpoint),
                     Some(view) => ingress_connect_outcomes(proxy_pod, view, router, self.timeout, backends),
                 }
             }
@@ -99,30 +98,30 @@ impl ProxyTier {
     }
 
     pub(super) fn connect_outcomes_of(&self, proxy_pod: PodId) -> Option<&ConnectOutcomes> {
-        let place = self.outcomes_by_proxy_pod.binary_search_by_key(&proxy_pod, |(pod, _)| *pod).ok()?;
-        Some(&self.outcomes_by_proxy_pod[place].1)
+        let index = self.outcomes_by_proxy_pod.binary_search_by_key(&proxy_pod, |(pod, _)| *pod).ok()?;
+        Some(&self.outcomes_by_proxy_pod[index].1)
     }
 
     pub(super) fn routes_to_backend(&self, pod: PodId) -> bool {
-        self.outcomes_by_proxy_pod.iter().any(|(_, picks)| picks.can_route_to(pod))
+        self.outcomes_by_proxy_pod.iter().any(|(_, outcomes)| outcomes.can_route_to(pod))
     }
 
-    /// Converts the fractions of requests per proxying (front) pod into fractions per backend pod. Also returns the
-    /// fractions lost between the two.
+    /// Converts the fractions of requests that reach each proxy pod into the fractions that reach each backend pod.
+    /// Also returns the fractions that the proxy pods fail to forward.
     pub(super) fn backend_shares_and_losses(
         &self,
         shares: &[RequestShare],
     ) -> (Vec<RequestShare>, Vec<(LossRisk, f64)>) {
         let (mut onward, mut lost) = (Vec::new(), Vec::new());
         for share in shares {
-            let Some(picks) = self.connect_outcomes_of(share.pod) else { continue };
-            onward.extend(picks.successes.iter().map(|(path, part)| RequestShare {
+            let Some(outcomes) = self.connect_outcomes_of(share.pod) else { continue };
+            onward.extend(outcomes.successes.iter().map(|(path, part)| RequestShare {
                 via: share.via,
                 proxy_pod: Some(share.pod),
                 pod: path.pod,
                 fraction: share.fraction * part,
             }));
-            lost.extend(picks.failures.iter().map(|(risk, part)| (*risk, share.fraction * part)));
+            lost.extend(outcomes.failures.iter().map(|(risk, part)| (*risk, share.fraction * part)));
         }
         (onward, lost)
     }
@@ -165,10 +164,10 @@ fn ingress_connect_outcomes(
     timeout: Span,
     backends: &Backends,
 ) -> ConnectOutcomes {
-    let mut picks = ConnectOutcomes::default();
+    let mut outcomes = ConnectOutcomes::default();
     let sides = view.weighted_pod_groups(|_| true, |pod| backends.pods[pod].set);
     if sides.is_empty() {
-        picks.failures.push(((Some(ingress_pod), LossCause::NoEndpoint), 1.0));
+        outcomes.failures.push(((Some(ingress_pod), LossCause::NoEndpoint), 1.0));
     }
     let via = backends.pods[ingress_pod].node();
     let max_timeouts = timeout.as_nanos().saturating_sub(1) / router.connect_timeout.as_nanos().max(1);
@@ -179,41 +178,43 @@ fn ingress_connect_outcomes(
         let (good, refusing, silent) =
             (of(ConnectResponse::Accept), of(ConnectResponse::Refuse), of(ConnectResponse::DropPackets));
         let left = [good.len(), refusing.len(), silent.len()];
-        let (refused, silenced) =
+        let (refused, timed_out) =
             proxy_retry_loss_probabilities(left, router.next_tries.saturating_add(1), max_timeouts);
-        let served = (1.0 - refused - silenced).max(0.0);
+        let served = (1.0 - refused - timed_out).max(0.0);
         let even = |all: f64, pods: &[PodId]| share * all / pods.len().max(1) as f64;
-        picks.successes.extend(good.iter().map(|pod| (ConnectionPath { via, pod: *pod }, even(served, &good))));
+        outcomes.successes.extend(good.iter().map(|pod| (ConnectionPath { via, pod: *pod }, even(served, &good))));
         let mut lose = |pods: &[PodId], loss, all| {
-            picks.failures.extend(pods.iter().filter(|_| all > 0.0).map(|pod| ((Some(*pod), loss), even(all, pods))));
+            outcomes
+                .failures
+                .extend(pods.iter().filter(|_| all > 0.0).map(|pod| ((Some(*pod), loss), even(all, pods))));
         };
         lose(&refusing, LossCause::Refused, refused);
-        lose(&silent, LossCause::BlackHole, silenced);
+        lose(&silent, LossCause::BlackHole, timed_out);
     }
-    picks
+    outcomes
 }
 
 /// Returns the probabilities that a request is finally refused and that it times out, given the numbers of healthy,
 /// refusing and unresponsive pods. The router tries up to `tries` distinct pods, and the client can wait through
 /// `max_timeouts` connect timeouts.
 fn proxy_retry_loss_probabilities([good, refusing, silent]: [usize; 3], tries: u32, max_timeouts: u64) -> (f64, f64) {
-    let (mut refused, mut silenced) = (0.0, 0.0);
-    // Probability that all connection attempts so far have failed, indexed by how many of them timed out.
-    let mut failing = vec![1.0];
+    let (mut refused, mut timed_out) = (0.0, 0.0);
+    // Element n is the probability that all connection attempts so far have failed, n of them by timing out.
+    let mut all_failed = vec![1.0];
     for tried in 0..(tries as usize).min(refusing + silent) {
         let left = good + refusing + silent - tried;
         let last = tried + 1 == tries as usize || left == 1;
-        let mut next = vec![0.0; failing.len() + 1];
-        for (timeouts, likely) in failing.into_iter().enumerate() {
-            let part = |pods: usize, met: usize| likely * (pods.saturating_sub(met) as f64 / left as f64);
-            let (refuse, fall_silent) = (part(refusing, tried - timeouts), part(silent, timeouts));
+        let mut next = vec![0.0; all_failed.len() + 1];
+        for (timeouts, chance) in all_failed.into_iter().enumerate() {
+            let part = |pods: usize, tried_pods: usize| chance * (pods.saturating_sub(tried_pods) as f64 / left as f64);
+            let (refuse, time_out) = (part(refusing, tried - timeouts), part(silent, timeouts));
             let given_up = last || timeouts as u64 >= max_timeouts;
             *(if last { &mut refused } else { &mut next[timeouts] }) += refuse;
-            *(if given_up { &mut silenced } else { &mut next[timeouts + 1] }) += fall_silent;
+            *(if given_up { &mut timed_out } else { &mut next[timeouts + 1] }) += time_out;
         }
-        failing = next;
+        all_failed = next;
     }
-    (refused, silenced)
+    (refused, timed_out)
 }
 
 #[cfg(test)]
@@ -236,10 +237,10 @@ mod tests {
 
     #[test]
     fn loss_probabilities_stay_cheap_for_a_thousand_pods_and_attempts() {
-        // Only 2,000 of the 3,000 pods refuse or ignore connections, so 2,000 tries almost surely find a healthy pod.
-        let (refused, silenced) = proxy_retry_loss_probabilities([1_000, 1_000, 1_000], 2_000, 10_000);
-        assert!(refused + silenced < 1e-9, "{refused} {silenced}");
-        let (refused, silenced) = proxy_retry_loss_probabilities([0, 500, 500], 1_000, 10_000);
-        assert!((refused - 0.5).abs() < 1e-9 && (silenced - 0.5).abs() < 1e-9, "{refused} {silenced}");
+        // A third of the 3,000 pods are healthy, so 2,000 tries almost surely reach one of them.
+        let (refused, timed_out) = proxy_retry_loss_probabilities([1_000, 1_000, 1_000], 2_000, 10_000);
+        assert!(refused + timed_out < 1e-9, "{refused} {timed_out}");
+        let (refused, timed_out) = proxy_retry_loss_probabilities([0, 500, 500], 1_000, 10_000);
+        assert!((refused - 0.5).abs() < 1e-9 && (timed_out - 0.5).abs() < 1e-9, "{refused} {timed_out}");
     }
 }

@@ -11,20 +11,19 @@ use crate::world::tables::app_availability::ReplicaAvailability;
 
 impl Traffic {
     /// Updates whether a replicated workload is available to its clients, and which members they connect to directly.
-    pub(crate) fn set_workload_availability(&mut self, app: AppId, mut access: ReplicaAvailability, ctx: &mut Ctx<'_>) {
-        let known = self.backends.availability.get(&app);
-        if let Some(known) = known.filter(|_| access.failover_pods.is_empty()) {
-            // While no member is up, clients keep retrying the members that they last knew. `is_unavailable` decides
-            // whether those requests fail.
-            access.failover_pods.clone_from(&known.failover_pods);
+    pub(crate) fn set_workload_availability(&mut self, app: AppId, mut state: ReplicaAvailability, ctx: &mut Ctx<'_>) {
+        let previous = self.backends.availability.get(&app);
+        if let Some(previous) = previous.filter(|_| state.failover_pods.is_empty()) {
+            // While no pod is up, clients keep retrying the pods that they last knew, so keep the previous list.
+            state.failover_pods.clone_from(&previous.failover_pods);
         }
-        if known == Some(&access) || self.groups_by_target_app[app].is_empty() {
+        if previous == Some(&state) || self.groups_by_target_app[app].is_empty() {
             return;
         }
         let groups = self.groups_by_target_app[app].clone();
         self.count_requests_until_now(&groups, ctx);
         self.backends.may_return_errors = true;
-        self.backends.availability.insert(app, access);
+        self.backends.availability.insert(app, state);
         self.recompute_connect_outcomes(&groups, ctx);
     }
 }

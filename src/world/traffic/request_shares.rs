@@ -1,4 +1,4 @@
-//! Aggregates the per-pod request shares of a group's clients, as a multiset of exact values.
+//! Sums, over all clients of a group, the fractions of requests that go to each pod.
 
 use std::sync::Arc;
 
@@ -31,7 +31,7 @@ pub(super) enum TrafficSplit {
 }
 
 impl TrafficSplit {
-    /// Returns the explicit per-pod shares, or an empty slice for `TrafficSplit::Even`.
+    /// Returns each pod's fraction of the requests, or an empty slice if only one fraction per client is stored.
     pub(super) fn per_pod_request_shares(&self) -> &[RequestShare] {
         match self {
             TrafficSplit::PerPod(shares) => shares,
@@ -45,8 +45,7 @@ impl TrafficSplit {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct PackedRequestShare(u128);
 
-/// The bit of a packed `LbEntryTarget` that marks a class of equivalent load balancer targets instead of a node id. No
-/// run has this many nodes.
+/// In a packed load balancer target, this bit marks the id of a group of nodes instead of one node's id.
 const LB_TARGET_CLASS_FLAG_BIT: u32 = 1 << 31;
 
 impl PackedRequestShare {
@@ -59,12 +58,13 @@ impl PackedRequestShare {
         PackedRequestShare(u128::from(target) << 96 | u128::from(pod.0) << 64 | u128::from(share.to_bits()))
     }
 
-    /// Returns the packed load balancer target and pod, without the fraction.
+    /// Returns the upper 64 bits, which identify the load balancer target and the pod.
     fn target_and_pod_key(self) -> u64 {
         (self.0 >> 64) as u64
     }
 
-    /// Returns the combined fraction of requests of `count` clients that each send this fraction to the same pod.
+    /// Unpacks the value and multiplies its fraction of requests by `count`, the number of clients that have this
+    /// value.
     fn combined_share(self, count: u32) -> RequestShare {
         let via = match (self.0 >> 96) as u32 {
             0 => LbEntryTarget::Direct,
@@ -80,7 +80,7 @@ impl PackedRequestShare {
     }
 }
 
-/// The per-pod request shares of all clients in a group, sorted, each with its number of occurrences.
+/// Counts how many of a group's clients send each exact fraction of their requests to each pod.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RequestShareMultiset {
     share_counts: Vec<(PackedRequestShare, u32)>,
@@ -103,13 +103,13 @@ impl RequestShareMultiset {
             return self.share_counts.extend(new.chunk_by(PackedRequestShare::eq).map(counted));
         }
         let mut all = Vec::with_capacity(self.share_counts.len() + new.len());
-        for &(flow, count) in &self.share_counts {
-            while let Some(&first) = new.first().filter(|first| **first < flow) {
+        for &(share, count) in &self.share_counts {
+            while let Some(&first) = new.first().filter(|first| **first < share) {
                 all.push((first, take_equal_request_shares(&mut new, first)));
             }
-            let count = count + take_equal_request_shares(&mut new, flow) - take_equal_request_shares(&mut old, flow);
+            let count = count + take_equal_request_shares(&mut new, share) - take_equal_request_shares(&mut old, share);
             if count > 0 {
-                all.push((flow, count));
+                all.push((share, count));
             }
         }
         all.extend(new.chunk_by(PackedRequestShare::eq).map(counted));
@@ -123,18 +123,18 @@ impl RequestShareMultiset {
 }
 
 fn normalized_shares(counted: &[(PackedRequestShare, u32)]) -> Arc<[RequestShare]> {
-    let ways = || counted.chunk_by(|(one, _), (other, _)| one.target_and_pod_key() == other.target_and_pod_key());
-    let part = |way: &[(PackedRequestShare, u32)]| {
-        way.iter().map(|(flow, count)| flow.combined_share(*count).fraction).sum::<f64>()
+    let routes = || counted.chunk_by(|(one, _), (other, _)| one.target_and_pod_key() == other.target_and_pod_key());
+    let part = |route: &[(PackedRequestShare, u32)]| {
+        route.iter().map(|(share, count)| share.combined_share(*count).fraction).sum::<f64>()
     };
-    let (count, all) = ways().fold((0, 0.0), |(count, all), way| (count + 1, all + part(way)));
-    let mut ways = ways();
-    // Mapping this closure over a range gives `collect` a known length, so it writes directly into the `Arc`.
-    let next = |_: usize| {
-        let way = ways.next().unwrap_or(counted);
-        RequestShare { fraction: part(way) / all, ..way[0].0.combined_share(1) }
+    let (count, all) = routes().fold((0, 0.0), |(count, all), route| (count + 1, all + part(route)));
+    let mut routes = routes();
+    // Iterating over a range has a known length, which lets `collect` fill the `Arc` without a temporary `Vec`.
+    let next_share = |_: usize| {
+        let route = routes.next().unwrap_or(counted);
+        RequestShare { fraction: part(route) / all, ..route[0].0.combined_share(1) }
     };
-    (0..count).map(next).collect()
+    (0..count).map(next_share).collect()
 }
 
 fn take_equal_request_shares(shares: &mut &[PackedRequestShare], share: PackedRequestShare) -> u32 {

@@ -12,7 +12,7 @@ use crate::world::tables::targets::LbTarget;
 pub(super) struct SingleRequests {
     slots: Vec<RequestSlot>,
     free_slots: Vec<u32>,
-    /// Total requests sent. Also used as the key of each request's random samples.
+    /// Total requests sent. Each request's sequence number seeds its random samples.
     pub(super) sent: u64,
     pub(super) sent_since_rate_change: u64,
     /// Total request retries so far, which count against the retry budget.
@@ -62,17 +62,17 @@ impl SingleRequest {
 
 impl SingleRequests {
     pub(super) fn insert(&mut self, request: SingleRequest) -> (u32, u32) {
-        let place = self.free_slots.pop().unwrap_or_else(|| {
+        let index = self.free_slots.pop().unwrap_or_else(|| {
             self.slots.push(RequestSlot { generation: 0, request: None });
             self.slots.len() as u32 - 1
         });
-        let slab = &mut self.slots[place as usize];
-        slab.generation = slab.generation.wrapping_add(1);
-        slab.request = Some(request);
-        (place, slab.generation)
+        let slot = &mut self.slots[index as usize];
+        slot.generation = slot.generation.wrapping_add(1);
+        slot.request = Some(request);
+        (index, slot.generation)
     }
     pub(super) fn get(&self, slot_index: u32, generation: u32) -> Option<SingleRequest> {
-        self.slots.get(slot_index as usize).filter(|slab| slab.generation == generation).and_then(|slab| slab.request)
+        self.slots.get(slot_index as usize).filter(|slot| slot.generation == generation).and_then(|slot| slot.request)
     }
     pub(super) fn take(&mut self, slot_index: u32, generation: u32) -> Option<SingleRequest> {
         self.get(slot_index, generation).inspect(|_| self.remove(slot_index))
@@ -81,46 +81,45 @@ impl SingleRequests {
         self.slots[slot_index as usize].request = Some(request);
     }
     fn remove(&mut self, slot_index: u32) {
-        let slab = &mut self.slots[slot_index as usize];
-        slab.request = None;
-        slab.generation = slab.generation.wrapping_add(1);
+        let slot = &mut self.slots[slot_index as usize];
+        slot.request = None;
+        slot.generation = slot.generation.wrapping_add(1);
         self.free_slots.push(slot_index);
     }
     pub(super) fn take_where(&mut self, predicate: impl Fn(&SingleRequest) -> bool) -> Vec<SingleRequest> {
-        let of = |slab: &RequestSlot| slab.request.filter(|call| predicate(call));
+        let of = |slot: &RequestSlot| slot.request.filter(|request| predicate(request));
         let found: Vec<(u32, SingleRequest)> =
-            self.slots.iter().enumerate().filter_map(|(place, slab)| Some((place as u32, of(slab)?))).collect();
-        found.iter().for_each(|(place, _)| self.remove(*place));
-        found.into_iter().map(|(_, call)| call).collect()
+            self.slots.iter().enumerate().filter_map(|(index, slot)| Some((index as u32, of(slot)?))).collect();
+        found.iter().for_each(|(index, _)| self.remove(*index));
+        found.into_iter().map(|(_, request)| request).collect()
     }
     pub(super) fn any_in_flight_at_pod(&self, pod: PodId) -> bool {
-        let at = |call: &SingleRequest| match call.state {
+        let at = |request: &SingleRequest| match request.state {
             SingleRequestState::Processing(on) | SingleRequestState::Queued(on) => {
-                on == pod || call.proxy_pod == Some(pod)
+                on == pod || request.proxy_pod == Some(pod)
             }
-            SingleRequestState::Connecting(on) => on == Some(pod) || call.proxy_pod == Some(pod),
+            SingleRequestState::Connecting(on) => on == Some(pod) || request.proxy_pod == Some(pod),
             SingleRequestState::Failed => false,
         };
-        self.slots.iter().any(|slab| slab.request.as_ref().is_some_and(at))
+        self.slots.iter().any(|slot| slot.request.as_ref().is_some_and(at))
     }
     /// Whether any of the client's requests holds a pooled connection.
     pub(super) fn holds_connection(&self, location: ClientLocation) -> bool {
-        let holds = |call: &SingleRequest| {
-            call.location == location && call.path.is_some() && call.state != SingleRequestState::Failed
+        let holds = |request: &SingleRequest| {
+            request.location == location && request.path.is_some() && request.state != SingleRequestState::Failed
         };
-        self.slots.iter().any(|slab| slab.request.as_ref().is_some_and(holds))
+        self.slots.iter().any(|slot| slot.request.as_ref().is_some_and(holds))
     }
     pub(super) fn take_oldest_connecting(&mut self, location: ClientLocation) -> Option<SingleRequest> {
-        let opening = |slab: &RequestSlot| {
-            slab.request.filter(|it| it.location == location && matches!(it.state, SingleRequestState::Connecting(_)))
+        let opening = |slot: &RequestSlot| {
+            slot.request.filter(|it| it.location == location && matches!(it.state, SingleRequestState::Connecting(_)))
         };
-        let found = self.slots.iter().enumerate().filter_map(|(place, slab)| Some((opening(slab)?, place as u32)));
-        let (call, place) = found.min_by_key(|(call, _)| call.sequence_number)?;
-        self.remove(place);
-        Some(call)
+        let found = self.slots.iter().enumerate().filter_map(|(index, slot)| Some((opening(slot)?, index as u32)));
+        let (request, index) = found.min_by_key(|(request, _)| request.sequence_number)?;
+        self.remove(index);
+        Some(request)
     }
-    /// Drops all of the client's requests and returns how many there were.
     pub(super) fn drop_requests_of_client(&mut self, location: ClientLocation) -> u64 {
-        self.take_where(|call| call.location == location).len() as u64
+        self.take_where(|request| request.location == location).len() as u64
     }
 }

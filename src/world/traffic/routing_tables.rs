@@ -63,7 +63,8 @@ pub(super) struct ProxyRuleChanges {
 struct NodeProxyRuleIndex {
     /// The workloads whose kube-proxy rules are tracked on the node.
     apps: IdSet<AppId>,
-    /// Workloads whose iptables filter rules kube-proxy has committed, but not yet their nat rules. May list others.
+    /// Workloads for which kube-proxy has committed the iptables filter table but not yet the nat table. Entries can be
+    /// out of date, so check `EndpointView::awaits_nat_commit`.
     awaiting_nat_commit: Vec<AppId>,
 }
 
@@ -178,7 +179,6 @@ impl EndpointView {
         let ready = of(Endpoint::Ready);
         if ready.is_empty() && self.falls_back_to_terminating { of(Endpoint::Terminating) } else { ready }
     }
-    /// Whether new connections are spread evenly over all ready pods.
     pub(super) fn spreads_connections_evenly(&self) -> bool {
         self.synced && !self.awaits_nat_commit && self.traffic_split.is_none()
     }
@@ -195,8 +195,8 @@ impl EndpointView {
         unused.map(|(pod, _)| *pod)
     }
     pub(super) fn has_ready_endpoint(&self, pod: PodId) -> bool {
-        let place = self.endpoints.binary_search_by_key(&pod, |(pod, _)| *pod);
-        place.is_ok_and(|place| self.endpoints[place].1 == Endpoint::Ready)
+        let index = self.endpoints.binary_search_by_key(&pod, |(pod, _)| *pod);
+        index.is_ok_and(|index| self.endpoints[index].1 == Endpoint::Ready)
     }
     /// Whether kube-proxy is between its iptables filter and nat commits, so new connections are neither rejected nor
     /// forwarded.
@@ -213,12 +213,12 @@ impl EndpointView {
     }
     fn set_endpoint(&mut self, pod: PodId, endpoint: Endpoint) {
         match (self.endpoints.binary_search_by_key(&pod, |(pod, _)| *pod), endpoint) {
-            (Ok(place), Endpoint::Absent) => {
-                self.endpoints.remove(place);
+            (Ok(index), Endpoint::Absent) => {
+                self.endpoints.remove(index);
             }
-            (Ok(place), Endpoint::Ready | Endpoint::Terminating) => self.endpoints[place].1 = endpoint,
+            (Ok(index), Endpoint::Ready | Endpoint::Terminating) => self.endpoints[index].1 = endpoint,
             (Err(_), Endpoint::Absent) => {}
-            (Err(place), Endpoint::Ready | Endpoint::Terminating) => self.endpoints.insert(place, (pod, endpoint)),
+            (Err(index), Endpoint::Ready | Endpoint::Terminating) => self.endpoints.insert(index, (pod, endpoint)),
         }
     }
 }
@@ -256,8 +256,8 @@ impl RoutingTables {
     /// Starts tracking an ingress controller pod's routes to the workload, and records that client `group` uses them.
     pub(super) fn track_ingress_routes(&mut self, ingress_pod: PodId, app: AppId, group: GroupId, ctx: &Ctx<'_>) {
         let passing = self.groups_by_route.entry((ingress_pod, app)).or_default();
-        if let Err(place) = passing.binary_search(&group) {
-            passing.insert(place, group);
+        if let Err(index) = passing.binary_search(&group) {
+            passing.insert(index, group);
         }
         let follows = self.ingress_revisions.get(&ingress_pod).copied().unwrap_or(Revision(0));
         self.routes
@@ -338,23 +338,23 @@ impl RoutingTables {
         let (pods, touched, falls_back) = (ctx.store.pods(), &changes.pods, uses_terminating_endpoints(node, ctx));
         let mut gains_first = false;
         for &app in &changes.apps {
-            let Some(TrackedProxyRules { view, last_sync_kept_destinations: same_picks, .. }) =
+            let Some(TrackedProxyRules { view, last_sync_kept_destinations: same_pods, .. }) =
                 self.rules[app].get_mut(&node)
             else {
                 continue;
             };
             if from == Revision(0) {
-                (*view, *same_picks) = (EndpointView::for_node(node, app, to, &mut self.pods, ctx), false);
+                (*view, *same_pods) = (EndpointView::for_node(node, app, to, &mut self.pods, ctx), false);
                 continue;
             }
             let was_rejecting = view.awaits_nat_commit || view.has_no_usable_endpoint();
-            *same_picks = view.spreads_connections_evenly()
+            *same_pods = view.spreads_connections_evenly()
                 && view.endpoints.iter().any(|(_, endpoint)| *endpoint == Endpoint::Ready);
             (view.falls_back_to_terminating, view.traffic_split) = (falls_back, traffic_split(app, to, ctx));
             let own = &touched[touched.partition_point(|(other, _)| *other < app)..];
             for &(_, pod) in own.iter().take_while(|(other, _)| *other == app) {
                 let endpoint = pods.endpoint_at(pod, to);
-                *same_picks = *same_picks
+                *same_pods = *same_pods
                     && view.traffic_split.is_none()
                     && view.has_ready_endpoint(pod) == (endpoint == Endpoint::Ready);
                 view.set_endpoint(pod, endpoint);

@@ -60,14 +60,15 @@ impl ServiceTime {
         }
         probability_longer_than(self.dist, (duration - self.initial_delay).as_secs_f64() / self.slowdown_factor as f64)
     }
-    /// Returns E(S - x)+ for service time S: the integral of P(S > u) for `u` from `threshold` to infinity, in seconds.
+    /// Returns the mean time, in seconds, that a request spends in service beyond `threshold` (zero for a faster
+    /// request).
     fn expected_secs_beyond(self, threshold: Span) -> f64 {
         let scale = self.slowdown_factor as f64;
         let head = if threshold < self.initial_delay { (self.initial_delay - threshold).as_secs_f64() } else { 0.0 };
         let service_threshold = (threshold.max(self.initial_delay) - self.initial_delay).as_secs_f64() / scale;
         head + expected_secs_beyond(self.dist, service_threshold) * scale
     }
-    /// Integrates the probability that a request is still in flight over ages `from` to `to`, in seconds. Only requests
+    /// Returns the mean time, in seconds, that a request is in flight between the ages `from` and `to`. Only requests
     /// that finish within the timeout are considered.
     pub(super) fn mean_secs_in_flight_between(self, from: Span, to: Span) -> f64 {
         let (from, to) = (from.min(self.timeout), to.min(self.timeout));
@@ -96,7 +97,7 @@ impl ServiceTime {
     }
 }
 
-/// A workload's service time distributions without and with contention on the CPUs shared by all hosts.
+/// A workload's two service time distributions: the normal one, and the one during CPU contention.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ServiceTimes([ServiceTime; 2]);
 
@@ -194,7 +195,7 @@ fn probability_longer_than(dist: Dist, threshold_secs: f64) -> f64 {
     }
 }
 
-/// Returns E(S - x)+ for service time S: the integral of P(S > u) from `threshold_secs` to infinity, in seconds.
+/// Returns the mean of max(sample - `threshold_secs`, 0) over samples of `dist`, in seconds.
 fn expected_secs_beyond(dist: Dist, threshold_secs: f64) -> f64 {
     match dist {
         Dist::Fixed(span) => (span.as_secs_f64() - threshold_secs).max(0.0),

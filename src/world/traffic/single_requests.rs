@@ -35,7 +35,7 @@ struct RequestRoute {
     pod: PodId,
 }
 
-/// Identifies a request by client group, slab index and slab generation.
+/// Identifies a request by its client group, its slot in that group's `SingleRequests`, and the slot's generation.
 pub(super) type SingleRequestId = (GroupId, u32, u32);
 
 #[derive(Clone, Debug, Default)]
@@ -109,28 +109,29 @@ impl ClientGroup {
         self.open_initial_connections(backends, ctx);
         ledger.attempts += 1;
         let mut draw = ctx.draw(Purpose::Outcomes, self.name.part(u64::from(retries_left)), request_number);
-        let place = draw.below(self.clients.len() as u64) as usize;
+        let index = draw.below(self.clients.len() as u64) as usize;
         let idempotent = ctx.spec.groups[self.id].idempotent;
         let connects = self.connects_per_client_per_sec(ctx);
-        let client = &mut self.clients[place];
-        let picks = client
+        let client = &mut self.clients[index];
+        let outcomes = client
             .connect_outcomes_between(ctx.now, ctx.now + CONNTRACK_AVERAGING_WINDOW, backends)
             .with_path_per_lb_target(backends)
             .into_owned();
         let location = client.location;
-        // Only requests from unbounded pools hold a connection, so skip the scan for other connection modes.
-        let last_used = ctx.spec.groups[self.id].connections == Connections::LastUsed;
-        let holds = last_used && self.single_requests.holds_connection(location);
-        let (got, chance) = client.pool.send_one_request(&picks, backends, idempotent, holds, &mut draw);
-        // An attempt misrouted by a stale conntrack entry adds no new entry: its source port already has one.
-        if let CheckoutResult::Failed((Some(pod), LossCause::BlackHole)) | CheckoutResult::WaitsForIdle((Some(pod), _)) =
-            got
+        // Only requests on unbounded connection pools hold a connection, so skip the search for other pools.
+        let is_unbounded = ctx.spec.groups[self.id].connections == Connections::LastUsed;
+        let holds = is_unbounded && self.single_requests.holds_connection(location);
+        let (checkout, chance) = client.pool.send_one_request(&outcomes, backends, idempotent, holds, &mut draw);
+        // Only attempts that the current rules send to an unreachable pod create a conntrack entry. An attempt that a
+        // stale entry misroutes reuses that entry.
+        if let CheckoutResult::Failed(failure) | CheckoutResult::WaitsForIdle(failure) = checkout
+            && let (Some(pod), LossCause::BlackHole) = failure
             && location.node().is_some()
             && client.black_holed_pods.iter().any(|(black_holed, _)| *black_holed == pod)
         {
             client.stale_conntrack.record_attempt(pod, ctx.now, connects);
         }
-        self.update_client_request_outcomes(place, backends, ctx);
+        self.update_client_request_outcomes(index, backends, ctx);
         self.update_request_distribution(backends);
         if retries_left == 0 {
             ledger.expected_lost += chance + (1.0 - chance) * self.post_connect_loss_fraction();
@@ -145,17 +146,17 @@ impl ClientGroup {
             routing_node: None,
             path: None,
         };
-        match got {
+        match checkout {
             CheckoutResult::Failed(risk) => self.on_attempt_failed(risk, call, ledger, ctx),
             CheckoutResult::Acquired(path) => match self.sample_answering_pod(path.pod, backends, &mut draw) {
                 Err(risk) => self.on_attempt_failed(risk, call, ledger, ctx),
                 Ok(pod) => self.process_or_enqueue(RequestRoute { path, pod }, call, backends, queues, ledger, ctx),
             },
             CheckoutResult::WaitsForIdle((pod, _)) => {
-                let (place, generation) =
+                let (index, generation) =
                     self.single_requests.insert(SingleRequest { state: SingleRequestState::Connecting(pod), ..call });
                 let timeout = ctx.spec.groups[self.id].timeout;
-                let gives_up = TrafficEvent::GivesUp { group: self.id, call: place, generation };
+                let gives_up = TrafficEvent::GivesUp { group: self.id, call: index, generation };
                 ctx.after(timeout, Event::Traffic(gives_up));
             }
         }
@@ -191,20 +192,20 @@ impl ClientGroup {
                 ledger.abandoned += 1;
                 return;
             }
-            let (place, generation) =
+            let (index, generation) =
                 self.single_requests.insert(SingleRequest { state: SingleRequestState::Processing(pod), ..request });
-            let answered = TrafficEvent::Answered { group: self.id, call: place, generation };
+            let answered = TrafficEvent::Answered { group: self.id, call: index, generation };
             return ctx.after(lasting + ClientGroup::network_delay(ctx), Event::Traffic(answered));
         };
-        let (place, generation) =
+        let (index, generation) =
             self.single_requests.insert(SingleRequest { state: SingleRequestState::Queued(pod), ..request });
-        ctx.after(timeout, Event::Traffic(TrafficEvent::GivesUp { group: self.id, call: place, generation }));
-        let desk = queues.entry(pod).or_default();
-        if desk.busy_workers < limit.max(1) {
-            desk.busy_workers += 1;
-            self.start_processing(pod, place, generation, backends, ctx);
+        ctx.after(timeout, Event::Traffic(TrafficEvent::GivesUp { group: self.id, call: index, generation }));
+        let queue = queues.entry(pod).or_default();
+        if queue.busy_workers < limit.max(1) {
+            queue.busy_workers += 1;
+            self.start_processing(pod, index, generation, backends, ctx);
         } else {
-            desk.waiting.push_back((self.id, place, generation));
+            queue.waiting.push_back((self.id, index, generation));
         }
     }
     fn sample_service_time(&self, pod: PodId, request: SingleRequest, backends: &Backends, ctx: &Ctx<'_>) -> Span {
@@ -225,8 +226,8 @@ impl ClientGroup {
         ctx: &mut Ctx<'_>,
     ) -> bool {
         let Some(call) = self.single_requests.get(slot_index, generation) else { return false };
-        let lasting = self.sample_service_time(pod, call, backends, ctx);
-        let answered_in = lasting + self.proxy_tier_latency(ctx);
+        let service_time = self.sample_service_time(pod, call, backends, ctx);
+        let answered_in = service_time + self.proxy_tier_latency(ctx);
         let gives_up_at = call.started_at + ctx.spec.groups[self.id].timeout;
         let in_time = ctx.now + answered_in <= gives_up_at;
         if in_time || call.started_at == ctx.now {
@@ -235,13 +236,12 @@ impl ClientGroup {
         }
         if in_time {
             let answered = TrafficEvent::Answered { group: self.id, call: slot_index, generation };
-            // A request that the pod finishes in time counts as answered, even if the return trip would exceed the
-            // timeout.
-            let back = ctx.now + answered_in + ClientGroup::network_delay(ctx);
-            ctx.at(back.min(gives_up_at - Span::nanos(1)), Event::Traffic(answered));
+            // A request that the pod finishes in time counts as answered, so deliver its response before the timeout.
+            let response_at = ctx.now + answered_in + ClientGroup::network_delay(ctx);
+            ctx.at(response_at.min(gives_up_at - Span::nanos(1)), Event::Traffic(answered));
         }
         let process = backends.pods[pod].generation();
-        ctx.after(lasting, Event::Traffic(TrafficEvent::Frees { pod, process }));
+        ctx.after(service_time, Event::Traffic(TrafficEvent::Frees { pod, process }));
         true
     }
 
@@ -285,8 +285,8 @@ impl ClientGroup {
         let Some(call) = self.single_requests.take(slot_index, generation) else { return };
         match call.state {
             SingleRequestState::Queued(pod) => {
-                // Overload depends on the request rate, so count only this request's actual wait as time at risk of
-                // losing requests.
+                // Only the time that this request waited in the pod's queue counts as time at risk of dropping
+                // requests.
                 self.time_at_risk.add_period_at_risk(call.started_at, ctx.now);
                 let (group, lasting) = (self.id, ctx.now.since(call.started_at));
                 ctx.note(Fact::Exposed { group, pod: Some(pod), loss: LossCause::Overload, lasting });
@@ -345,14 +345,15 @@ impl ClientGroup {
             && within_retry_budget(spec.retry_budget, self.single_requests.retried, self.single_requests.sent)
         {
             self.single_requests.retried += 1;
-            // No further delay for `Overload`: that request has already waited in the pod's queue until it timed out.
-            let known =
+            // An `Overload` failure takes no further time to notice: the request has already timed out in the pod's
+            // queue.
+            let time_to_notice =
                 if loss == LossCause::Overload { Span::ZERO } else { failure_detection_delay(loss, spec.timeout) };
-            let wait = known + spec.retry_backoff;
+            let wait = time_to_notice + spec.retry_backoff;
             let again =
                 SingleRequest { retries_left: request.retries_left - 1, state: SingleRequestState::Failed, ..request };
-            let (place, generation) = self.single_requests.insert(again);
-            let retries = TrafficEvent::Retries { group: self.id, call: place, generation };
+            let (index, generation) = self.single_requests.insert(again);
+            let retries = TrafficEvent::Retries { group: self.id, call: index, generation };
             return ctx.after(wait, Event::Traffic(retries));
         }
         if request.retries_left > 0 {
@@ -374,26 +375,27 @@ impl ClientGroup {
     ) {
         let spec = &ctx.spec.groups[self.id];
         let (delay, now, tier) = (ClientGroup::network_delay(ctx), ctx.now, self.proxy_tier.clone());
-        let fate_of = |call: &SingleRequest| {
+        let outcome_of = |request: &SingleRequest| {
             let stage = |delay| {
-                if now.since(call.started_at) < delay { RequestStage::InTransit } else { RequestStage::Processing }
+                if now.since(request.started_at) < delay { RequestStage::InTransit } else { RequestStage::Processing }
             };
             match &tier {
-                Some(tier) if call.proxy_pod != Some(pod) => {
+                Some(tier) if request.proxy_pod != Some(pod) => {
                     tier.outcome_of_backend_failure(interruption, stage(tier.delay_to_backend), spec.idempotent)
                 }
                 Some(_) | None => in_flight_outcome(interruption, stage(delay), spec.connections, spec.idempotent),
             }
         };
-        let front = |call: &SingleRequest| call.proxy_pod == Some(pod) && call.state != SingleRequestState::Failed;
-        let here = |call: &SingleRequest| match call.state {
+        let is_via_pod =
+            |request: &SingleRequest| request.proxy_pod == Some(pod) && request.state != SingleRequestState::Failed;
+        let is_at_pod = |request: &SingleRequest| match request.state {
             SingleRequestState::Processing(on) | SingleRequestState::Queued(on) => on == pod,
             SingleRequestState::Connecting(_) | SingleRequestState::Failed => false,
         };
-        let hit = self
-            .single_requests
-            .take_where(|call| (here(call) || front(call)) && fate_of(call) != InFlightOutcome::Unaffected);
-        let hit = hit.into_iter().map(|call| (fate_of(&call), call)).collect();
+        let hit = self.single_requests.take_where(|request| {
+            (is_at_pod(request) || is_via_pod(request)) && outcome_of(request) != InFlightOutcome::Unaffected
+        });
+        let hit = hit.into_iter().map(|request| (outcome_of(&request), request)).collect();
         self.apply_single_request_outcomes(Some(pod), hit, ledger, ctx);
     }
     /// Applies a load balancer target's failure to the individually simulated requests that went through it.
@@ -406,15 +408,15 @@ impl ClientGroup {
     ) {
         let spec = &ctx.spec.groups[self.id];
         let (delay, now) = (ClientGroup::network_delay(ctx), ctx.now);
-        let fate_of = |call: &SingleRequest| {
+        let outcome_of = |request: &SingleRequest| {
             let stage =
-                if now.since(call.started_at) < delay { RequestStage::InTransit } else { RequestStage::Processing };
+                if now.since(request.started_at) < delay { RequestStage::InTransit } else { RequestStage::Processing };
             in_flight_outcome(interruption, stage, spec.connections, spec.idempotent)
         };
-        let hit = self
-            .single_requests
-            .take_where(|call| call.location == ClientLocation::Outside && call.goes_through_lb_target(target));
-        let hit = hit.into_iter().map(|call| (fate_of(&call), call)).collect();
+        let hit = self.single_requests.take_where(|request| {
+            request.location == ClientLocation::Outside && request.goes_through_lb_target(target)
+        });
+        let hit = hit.into_iter().map(|request| (outcome_of(&request), request)).collect();
         self.apply_single_request_outcomes(None, hit, ledger, ctx);
     }
     fn apply_single_request_outcomes(
@@ -428,10 +430,10 @@ impl ClientGroup {
             match outcome {
                 InFlightOutcome::Unaffected => {}
                 InFlightOutcome::Resent => {
-                    let (place, generation) =
+                    let (index, generation) =
                         self.single_requests.insert(SingleRequest { state: SingleRequestState::Failed, ..call });
                     ledger.attempts -= 1;
-                    let again = TrafficEvent::Retries { group: self.id, call: place, generation };
+                    let again = TrafficEvent::Retries { group: self.id, call: index, generation };
                     ctx.after(Span::ZERO, Event::Traffic(again));
                 }
                 InFlightOutcome::Lost(loss) => {
@@ -450,7 +452,7 @@ impl ClientGroup {
     }
 }
 
-/// Time window over which the chance of hitting a stale conntrack entry is averaged for a single request.
+/// A single request's chance of hitting a stale conntrack entry is the mean chance over this time after it is sent.
 const CONNTRACK_AVERAGING_WINDOW: Span = Span::millis(10);
 
 fn within_retry_budget(budget: Option<Ratio>, retried: u64, sent: u64) -> bool {

@@ -33,29 +33,30 @@ pub(super) struct LbForwardingClass {
     pub(super) node_count: u32,
 }
 
-/// A class of equivalent load balancer targets, as it was when a client's outcome probabilities were computed.
+/// A group of load balancer target nodes that forwarded to the same pods when connection outcomes were last computed.
 #[derive(Clone, Debug)]
 pub(super) struct ForwardingClassSnapshot {
     pub(super) id: ClassId,
     pub(super) node_count: u32,
-    /// The range of successful connection paths (`ConnectOutcomes::successes`) that go through this class of targets.
+    /// The indices in `ConnectOutcomes::successes` of the connections that go through these target nodes.
     pub(super) paths: Range<usize>,
 }
 
-/// The load balancer targets through which a share of the requests enters the cluster.
+/// The load balancer target node, if any, through which some requests enter the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LbEntryTarget {
-    /// No node target: the client is inside the cluster, or the target is the pod itself.
+    /// The requests pass through no load balancer target node: they start in the cluster, or the pod itself is the
+    /// target.
     Direct,
     /// A single load balancer target node. Used for keep-alive connections, which stay on one node.
     Node(NodeId),
-    /// All nodes in a class of equivalent load balancer targets, in equal parts.
+    /// A group of load balancer target nodes that forward to the same pods. Each node gets an equal part.
     Class(ClassId),
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 struct NodeTargetState {
-    /// The node's class of equivalent load balancer targets, or `None` while the node is not a target.
+    /// The id shared by all target nodes that forward to the same pods. `None` while the node is not a target.
     class: Option<ClassId>,
     /// The last time that all in-flight requests through this load balancer target node were interrupted.
     last_interrupted_at: Time,
@@ -74,7 +75,7 @@ pub(super) struct BalancerTargets {
     targets: Vec<LbTarget>,
     classes: IdVec<ClassId, LbForwardingClass>,
     nodes: IdVec<NodeId, NodeTargetState>,
-    /// Recent moves of nodes between classes of equivalent load balancer targets, oldest first.
+    /// The recent times at which target nodes changed how they forward load balancer traffic, oldest first.
     class_changes: VecDeque<ForwardingClassChange>,
     /// The longest time that a request through this load balancer stays in flight. Changes to a node's forwarding that
     /// are older than this affect no request.
@@ -86,12 +87,13 @@ pub(super) struct BalancerTargets {
 #[derive(Debug, Default)]
 pub(super) struct LbForwardingHistory {
     membership: NodeTargetState,
-    /// The node's moves between classes of equivalent load balancer targets, newest first.
+    /// The times at which the node changed how it forwards load balancer traffic, newest first.
     class_changes: Vec<ForwardingClassChange>,
 }
 
 impl LbForwardingHistory {
-    /// Returns how the node forwarded load balancer traffic at time `sent`. `None` if no request of that time remains.
+    /// Returns the id of the group of alike-forwarding target nodes that this node was in at time `sent`. `None` if it
+    /// was not a target then, or if the requests sent then have been interrupted already.
     pub(super) fn forwarding_class_at(&self, sent: Time) -> Option<ClassId> {
         let next_move = self.class_changes.iter().take_while(|change| change.at > sent).last();
         next_move
@@ -111,7 +113,6 @@ impl BalancerTargets {
         }
     }
 
-    /// All active load balancer targets, in the load balancer's order.
     pub(super) fn targets(&self) -> &[LbTarget] {
         &self.targets
     }
@@ -130,7 +131,8 @@ impl BalancerTargets {
         self.classes.entries().filter(|(_, class)| class.node_count > 0)
     }
 
-    /// The node's class of equivalent load balancer targets, or `None` if it is not an active target.
+    /// Returns the id that the node shares with the targets that forward to the same pods. `None` if it is not a
+    /// target.
     pub(super) fn node_forwarding_class(&self, node: NodeId) -> Option<ClassId> {
         self.nodes.get(node)?.class
     }
@@ -178,7 +180,7 @@ impl BalancerTargets {
         self.nodes.entry(node, NodeTargetState::default()).last_interrupted_at = now;
     }
 
-    /// Returns the classes of equivalent load balancer targets that the node has recently been in.
+    /// Returns how the node has forwarded load balancer traffic while any request now in flight may have been sent.
     pub(super) fn forwarding_history(&self, node: NodeId, now: Time) -> LbForwardingHistory {
         let recent = self.class_changes.iter().rev().take_while(|change| change.at + self.max_time_in_flight > now);
         let moves = recent.filter(|change| change.node == node).copied().collect();

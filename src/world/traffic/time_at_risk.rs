@@ -7,7 +7,8 @@ use crate::world::messages::fact::{Fact, LossCause};
 /// A way in which a request can be lost: the pod responsible, if any, and the cause.
 pub(super) type LossRisk = (Option<PodId>, LossCause);
 
-/// Returns a single-word sort key consistent with the tuple's `Ord`. Sorting dominates the cost of a large black hole.
+/// Packs the pod and cause into one integer that sorts like the tuple, only faster. Sorting dominates the run time when
+/// many pods are unreachable.
 pub(super) fn loss_risk_sort_key((pod, loss): &LossRisk) -> u64 {
     pod.map_or(0, |pod| u64::from(pod.0) + 1) << 8 | *loss as u64
 }
@@ -43,7 +44,7 @@ impl TimeAtRisk {
         self.current_risks = risks;
     }
 
-    /// Records that requests sent between `from` and `to` were at risk, merging overlapping periods.
+    /// Records that requests sent between `from` and `to` could have been dropped. Merges overlapping periods.
     pub(super) fn add_period_at_risk(&mut self, mut from: Time, mut to: Time) {
         if from >= to {
             return;

@@ -94,18 +94,18 @@ proptest! {
         cases: scaled_proptest_case_count(96), failure_persistence: None, ..ProptestConfig::default()
     })]
 
-    /// `Harness` also checks after each step that every client group's request outcomes add up to the number sent.
+    /// Also relies on `Harness`, which asserts after every event that sent = answered + lost + abandoned + in flight.
     #[test]
     fn every_request_is_accounted_for_after_any_sequence_of_events(
         spec in any_traffic_spec(), acts in any_cluster_actions(), seed in any::<u64>()
     ) {
-        let mut scene = Harness::new(spec, seed, 3);
+        let mut harness = Harness::new(spec, seed, 3);
         let mut now = 0;
         for (gap, act) in acts {
             now += gap;
-            apply_cluster_action(&mut scene, now, act);
+            apply_cluster_action(&mut harness, now, act);
         }
-        let ledger = scene.finish_run_at(now + 5_000);
+        let ledger = harness.finish_run_at(now + 5_000);
         prop_assert!(ledger.is_balanced(), "{ledger:?}");
         prop_assert!(ledger.attempts >= ledger.sent);
         prop_assert!(ledger.expected_lost >= 0.0 && ledger.expected_lost.is_finite());

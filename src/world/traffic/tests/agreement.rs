@@ -14,10 +14,10 @@ fn request_count_moments(spec: &Spec, seeds: std::ops::Range<u32>) -> [(f64, f64
     let mut sums = [(0.0, 0.0); 4];
     let count = f64::from(seeds.end - seeds.start);
     for seed in seeds {
-        let mut scene = Harness::new(spec.clone(), u64::from(seed), 4);
-        scene.call_traffic_at(9_960, |traffic, ctx| traffic.processors_work(at_ms(10_300), ctx));
-        scene.delete_first_pod(400);
-        let ledger = scene.finish_run_at(12_000);
+        let mut harness = Harness::new(spec.clone(), u64::from(seed), 4);
+        harness.call_traffic_at(9_960, |traffic, ctx| traffic.processors_work(at_ms(10_300), ctx));
+        harness.delete_first_pod(400);
+        let ledger = harness.finish_run_at(12_000);
         let lost = [LossCause::Refused, LossCause::Reset, LossCause::BlackHole].map(|loss| ledger.lost_by(loss));
         for (sum, value) in sums.iter_mut().zip([lost[0], lost[1], lost[2], ledger.sent]) {
             let value = value as f64;
@@ -48,21 +48,25 @@ fn assert_simulation_modes_agree(compare_variances: bool, change: impl Fn(&mut S
     let counts = request_count_moments(&spec(RequestModel::Interval), 0..SEEDS_PER_TRAFFIC_MODE);
     let calls =
         request_count_moments(&spec(RequestModel::PerRequest), SEEDS_PER_TRAFFIC_MODE..2 * SEEDS_PER_TRAFFIC_MODE);
-    for (place, (one, other)) in counts.into_iter().zip(calls).enumerate() {
-        let error = libm::sqrt((one.1 + other.1) / f64::from(SEEDS_PER_TRAFFIC_MODE));
-        let z = (one.0 - other.0) / error.max(1e-9);
-        // Allow 3.5 standard errors. The tests compare 24 means across six settings, so one test run in 90 then fails
-        // by chance.
-        assert!(z.abs() < 3.5, "means of {place}: {one:?} against {other:?}, z = {z}");
+    for (index, (counted, simulated)) in counts.into_iter().zip(calls).enumerate() {
+        let error = libm::sqrt((counted.1 + simulated.1) / f64::from(SEEDS_PER_TRAFFIC_MODE));
+        let z_score = (counted.0 - simulated.0) / error.max(1e-9);
+        // The two modes' means may differ by 3.5 standard errors. With 24 such comparisons, one run in 90 fails by
+        // chance.
+        assert!(z_score.abs() < 3.5, "means of {index}: {counted:?} against {simulated:?}, z = {z_score}");
         if !compare_variances {
             continue;
         }
-        // Compare the variances by ratio. For Poisson counts, the sample variance has a relative variance of (1/mean +
-        // 2)/(n-1); the tolerance doubles that for heavier tails.
-        let ratio = one.1.max(0.05) / other.1.max(0.05);
+        // Compare the two modes' sample variances by their ratio. For n Poisson counts, a sample variance has a
+        // relative variance of (1/mean + 2)/(n-1). The tolerance doubles that for heavier tails.
+        let variance_ratio = counted.1.max(0.05) / simulated.1.max(0.05);
         let of_one = |mean: f64| 1.0 / mean.max(0.05) + 2.0;
-        let wide = 3.5 * libm::sqrt(2.0 * (of_one(one.0) + of_one(other.0)) / f64::from(SEEDS_PER_TRAFFIC_MODE));
-        assert!((libm::log(ratio)).abs() < wide, "variances of {place}: {one:?} against {other:?}");
+        let tolerance =
+            3.5 * libm::sqrt(2.0 * (of_one(counted.0) + of_one(simulated.0)) / f64::from(SEEDS_PER_TRAFFIC_MODE));
+        assert!(
+            (libm::log(variance_ratio)).abs() < tolerance,
+            "variances of {index}: {counted:?} against {simulated:?}"
+        );
     }
 }
 

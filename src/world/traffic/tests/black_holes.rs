@@ -15,8 +15,8 @@ fn cut_network_link(harness: &mut Harness) {
     harness.sync_client_rules(48_000);
 }
 
+/// Returns the numbers of requests lost and sent by `millis`. A rate change event makes the model count them.
 fn lost_and_sent_counts(harness: &mut Harness, millis: u64) -> (u64, u64) {
-    // The rate-change event below only makes the traffic model update its request totals up to `millis`.
     harness.run_until(millis);
     let group = crate::world::traffic::TrafficEvent::RateTurns { group: GroupId(0) };
     harness.call_traffic_at(millis, |traffic, ctx| traffic.step(group, ctx));
@@ -26,19 +26,19 @@ fn lost_and_sent_counts(harness: &mut Harness, millis: u64) -> (u64, u64) {
 
 #[test]
 fn stale_conntrack_entries_fail_a_tenth_of_new_connections_after_a_black_hole() {
-    // Reproduces a measurement with a cut link: 100 new connections per second, a third of them black-holed for 38 s.
-    // From 40 s to 70 s after the cut, 7 to 13% of all connections failed.
-    let mut scene = Harness::new(spec_with_one_group(|_, _| {}), 5, 3);
-    cut_network_link(&mut scene);
-    let before = lost_and_sent_counts(&mut scene, 50_000);
-    let after = lost_and_sent_counts(&mut scene, 80_000);
+    // Reproduces a real measurement: a third of 100 new connections per second went to an unreachable pod for 38 s.
+    // From 40 s to 70 s after the pod became unreachable, 7 to 13% of all connections failed.
+    let mut harness = Harness::new(spec_with_one_group(|_, _| {}), 5, 3);
+    cut_network_link(&mut harness);
+    let before = lost_and_sent_counts(&mut harness, 50_000);
+    let after = lost_and_sent_counts(&mut harness, 80_000);
     let share = (after.0 - before.0) as f64 / (after.1 - before.1) as f64;
     assert!((0.07..=0.13).contains(&share), "{share}");
-    // The client reuses each source port every 31.4 s. It last hits a stale conntrack entry three cycles (94 s) after
-    // the entry's creation. From then on, no request can be lost.
-    let ended = lost_and_sent_counts(&mut scene, 168_001).0;
-    let ledger = scene.finish_run_at(300_000);
-    assert_eq!(ledger.lost_in_all(), ended);
+    // The client reuses each source port every 31.4 s. A stale conntrack entry lives for three such cycles (94 s), so
+    // by 168 s no further request can be lost.
+    let lost_by_168_s = lost_and_sent_counts(&mut harness, 168_001).0;
+    let ledger = harness.finish_run_at(300_000);
+    assert_eq!(ledger.lost_in_all(), lost_by_168_s);
     assert_eq!(ledger.lost_in_all(), ledger.lost_by(LossCause::BlackHole));
     assert!(ledger.exposed > Span::secs(132) && ledger.exposed < Span::millis(132_200), "{}", ledger.exposed);
 }
@@ -49,12 +49,12 @@ fn each_black_holed_keep_alive_connection_loses_one_request() {
         use_keep_alive(group, true);
         set_request_rate(group, 1_000);
     });
-    let mut scene = Harness::new(spec, 5, 3);
-    let (pod, node) = (scene.pods[0], scene.workers[0]);
-    scene.set_endpoint(pod, Endpoint::Absent);
-    scene.sync_client_rules(9_000);
-    scene.set_network_link(node, false, 10_000);
-    let ledger = scene.finish_run_at(60_000);
+    let mut harness = Harness::new(spec, 5, 3);
+    let (pod, node) = (harness.pods[0], harness.workers[0]);
+    harness.set_endpoint(pod, Endpoint::Absent);
+    harness.sync_client_rules(9_000);
+    harness.set_network_link(node, false, 10_000);
+    let ledger = harness.finish_run_at(60_000);
     // The black hole loses at most one request on each of the 20 pooled connections, plus a few in-flight requests.
     let lost = ledger.lost_by(LossCause::BlackHole);
     assert!((1..=20 + 15).contains(&lost), "{lost}");
@@ -63,24 +63,24 @@ fn each_black_holed_keep_alive_connection_loses_one_request() {
 
 #[test]
 fn restoring_the_network_link_ends_the_losses() {
-    let mut scene = Harness::new(spec_with_one_group(|_, _| {}), 5, 3);
-    let node = scene.workers[0];
-    scene.set_network_link(node, false, 10_000);
-    scene.set_network_link(node, true, 20_000);
-    let lost = lost_and_sent_counts(&mut scene, 20_001).0;
+    let mut harness = Harness::new(spec_with_one_group(|_, _| {}), 5, 3);
+    let node = harness.workers[0];
+    harness.set_network_link(node, false, 10_000);
+    harness.set_network_link(node, true, 20_000);
+    let lost = lost_and_sent_counts(&mut harness, 20_001).0;
     assert!(lost > 200, "{lost}");
-    let ledger = scene.finish_run_at(100_000);
+    let ledger = harness.finish_run_at(100_000);
     assert_eq!(ledger.lost_in_all(), lost);
 }
 
 #[test]
 fn a_disconnected_client_loses_all_requests_and_a_powered_off_one_sends_none() {
-    let mut scene = Harness::new(spec_with_one_group(|_, _| {}), 5, 3);
-    let client = scene.client_node;
-    scene.set_network_link(client, false, 10_000);
-    let unlinked = lost_and_sent_counts(&mut scene, 20_000);
-    scene.set_power(client, false, 20_000);
-    let ledger = scene.finish_run_at(30_000);
+    let mut harness = Harness::new(spec_with_one_group(|_, _| {}), 5, 3);
+    let client = harness.client_node;
+    harness.set_network_link(client, false, 10_000);
+    let unlinked = lost_and_sent_counts(&mut harness, 20_000);
+    harness.set_power(client, false, 20_000);
+    let ledger = harness.finish_run_at(30_000);
     assert!(unlinked.0 > 850, "{unlinked:?}");
     assert_eq!(ledger.sent, unlinked.1);
     assert_eq!(ledger.longest_outage, Span::secs(10));
@@ -93,11 +93,11 @@ fn streams_are_dropped_by_an_exit_but_reconnect_after_a_graceful_drain() {
             set_on_sigterm(spec, on_sigterm);
             group.connections = Connections::Stream { count: 40 };
         });
-        let mut scene = Harness::new(spec, 9, 4);
-        scene.delete_first_pod(100);
-        let pod = scene.pods[0];
-        scene.call_traffic_at(40_000, |traffic, ctx| traffic.sigkill(pod, ctx));
-        scene.finish_run_at(60_000)
+        let mut harness = Harness::new(spec, 9, 4);
+        harness.delete_first_pod(100);
+        let pod = harness.pods[0];
+        harness.call_traffic_at(40_000, |traffic, ctx| traffic.sigkill(pod, ctx));
+        harness.finish_run_at(60_000)
     };
     let exit = run(OnSigterm::Exit);
     assert!((1..=25).contains(&exit.lost_by(LossCause::StreamDropped)), "{exit:?}");

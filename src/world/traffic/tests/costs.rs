@@ -9,12 +9,12 @@ use crate::world::traffic::TrafficEvent;
 fn the_event_count_does_not_grow_with_the_request_rate() {
     let steps = |per_sec| {
         let spec = termination_spec(OnSigterm::CloseIdle, per_sec, |_, _| {});
-        let mut scene = Harness::new(spec, 1, 4);
-        scene.delete_first_pod(500);
-        let new = scene.add_ready_pod(0, 20_000);
-        scene.sync_client_rules(25_000);
-        assert!(scene.traffic.serving(new) == crate::world::tables::serving::Serving::Open);
-        (scene.finish_run_at(600_000).sent, scene.events_processed)
+        let mut harness = Harness::new(spec, 1, 4);
+        harness.delete_first_pod(500);
+        let new = harness.add_ready_pod(0, 20_000);
+        harness.sync_client_rules(25_000);
+        assert!(harness.traffic.serving(new) == crate::world::tables::serving::Serving::Open);
+        (harness.finish_run_at(600_000).sent, harness.events_processed)
     };
     let (slow, fast) = (steps(100), steps(1_000_000));
     assert!(fast.1 <= slow.1, "{} events, {} at the low rate", fast.1, slow.1);
@@ -30,10 +30,10 @@ fn an_unchanged_workload_schedules_no_events_at_any_request_rate() {
                 use_keep_alive(group, false);
             }
         });
-        let mut scene = Harness::new(spec, 1, 4);
-        scene.run_until(3_600_000);
-        assert_eq!((scene.events_processed, scene.fake.effects.queue.pushed()), (0, 0));
-        let ledger = scene.finish_run_at(3_600_000);
+        let mut harness = Harness::new(spec, 1, 4);
+        harness.run_until(3_600_000);
+        assert_eq!((harness.events_processed, harness.fake.effects.queue.pushed()), (0, 0));
+        let ledger = harness.finish_run_at(3_600_000);
         assert_eq!((ledger.lost_in_all(), ledger.abandoned), (0, 0));
         // Expect 5,500 requests in flight (1,000,000 per second for 5.5 ms each), within five standard deviations.
         assert!(ledger.in_flight.abs_diff(5_500) < 375, "{}", ledger.in_flight);
@@ -43,14 +43,14 @@ fn an_unchanged_workload_schedules_no_events_at_any_request_rate() {
 
 #[test]
 fn requests_are_not_counted_until_a_change_affects_their_clients() {
-    let mut scene = Harness::new(spec_with_one_group(|_, _| {}), 1, 4);
-    let sent = |scene: &Harness| scene.traffic.ledgers().iter().map(|ledger| ledger.sent).sum::<u64>();
-    // No kube-proxy rule lists a new pod yet, so adding one must not make the model update its request totals.
-    scene.add_ready_pod(0, 20_000);
-    scene.run_until(30_000);
-    assert_eq!(sent(&scene), 0);
-    scene.sync_client_rules(31_000);
-    assert!(sent(&scene) > 0);
+    let mut harness = Harness::new(spec_with_one_group(|_, _| {}), 1, 4);
+    let sent = |harness: &Harness| harness.traffic.ledgers().iter().map(|ledger| ledger.sent).sum::<u64>();
+    // The client's kube-proxy rules do not list the new pod yet, so adding it must not trigger request counting.
+    harness.add_ready_pod(0, 20_000);
+    harness.run_until(30_000);
+    assert_eq!(sent(&harness), 0);
+    harness.sync_client_rules(31_000);
+    assert!(sent(&harness) > 0);
 }
 
 #[test]
@@ -60,11 +60,10 @@ fn a_rate_wave_takes_sixteen_events_per_period_and_a_rate_step_takes_one() {
         group.steps = vec![RateStep { at: Span::secs(90), rate: Rate::per_sec(200) }];
         group.arrivals = Arrivals::Constant;
     });
-    let mut scene = Harness::new(spec, 1, 4);
-    let ledger = scene.finish_run_at(16 * 60_000 - 1);
-    assert_eq!(scene.events_processed, 15 + 1);
-    // Expect 90 s at 100 requests per second and the rest at 200. The tolerance covers the rate's sine wave in the
-    // first 90 s.
+    let mut harness = Harness::new(spec, 1, 4);
+    let ledger = harness.finish_run_at(16 * 60_000 - 1);
+    assert_eq!(harness.events_processed, 15 + 1);
+    // The clients send 100 requests/s for 90 s and then 200 for 870 s. The tolerance covers the sinusoidal variation.
     assert!(ledger.sent.abs_diff(100 * 90 + 200 * 870) < 1_500, "{}", ledger.sent);
 }
 

@@ -28,14 +28,14 @@ fn cpu_contention_spec(contended_latency: Option<Dist>, change: impl FnOnce(&mut
 fn mean_resets_and_refusals(spec: &Spec, contention_lead_ms: u64) -> (f64, f64) {
     let (mut cut, mut refused) = (0, 0);
     for seed in 0..RUNS_PER_ESTIMATE {
-        let mut scene = Harness::new(spec.clone(), seed, 4);
+        let mut harness = Harness::new(spec.clone(), seed, 4);
         if contention_lead_ms > 0 {
-            scene.call_traffic_at(10_000 - contention_lead_ms, |traffic, ctx| {
+            harness.call_traffic_at(10_000 - contention_lead_ms, |traffic, ctx| {
                 traffic.processors_work(at_ms(10_400), ctx)
             });
         }
-        scene.delete_first_pod(50);
-        let ledger = scene.finish_run_at(12_000);
+        harness.delete_first_pod(50);
+        let ledger = harness.finish_run_at(12_000);
         cut += ledger.lost_by(LossCause::Reset);
         refused += ledger.lost_by(LossCause::Refused);
     }
@@ -44,12 +44,12 @@ fn mean_resets_and_refusals(spec: &Spec, contention_lead_ms: u64) -> (f64, f64) 
 
 #[test]
 fn an_exit_resets_more_requests_the_longer_cpus_have_been_contended() {
-    // The pod gets 50 requests per second. At its exit, those of the last 5 ms are in flight without CPU contention, of
-    // the last 30 ms if contention began 30 ms earlier, and at most of the last 50 ms (the contended service time).
-    let busy = cpu_contention_spec(Some(fixed_ms(50)), |_, _| {});
+    // The pod gets 50 requests/s. Its exit resets those of the last 5 ms without CPU contention, of the last 30 ms
+    // after 30 ms of contention, and of the last 50 ms (the service time under contention) after 200 ms.
+    let spec = cpu_contention_spec(Some(fixed_ms(50)), |_, _| {});
     for (lead, expected) in [(0, 0.25), (30, 1.5), (200, 2.5)] {
-        let (cut, _) = mean_resets_and_refusals(&busy, lead);
-        assert!((cut - expected).abs() < 0.25, "{lead} ms before: {cut}, expected {expected}");
+        let (reset, _) = mean_resets_and_refusals(&spec, lead);
+        assert!((reset - expected).abs() < 0.25, "{lead} ms before: {reset}, expected {expected}");
     }
 }
 
@@ -65,46 +65,46 @@ fn a_pool_that_grows_for_slow_requests_hits_the_dead_pod_more_often() {
 #[test]
 fn a_workload_on_dedicated_cpus_is_unaffected_by_contention() {
     let spec = cpu_contention_spec(None, |_, _| {});
-    let run = |works: bool| {
-        let mut scene = Harness::new(spec.clone(), 3, 4);
-        if works {
-            scene.call_traffic_at(9_000, |traffic, ctx| traffic.processors_work(at_ms(11_000), ctx));
+    let run = |contended: bool| {
+        let mut harness = Harness::new(spec.clone(), 3, 4);
+        if contended {
+            harness.call_traffic_at(9_000, |traffic, ctx| traffic.processors_work(at_ms(11_000), ctx));
         }
-        scene.delete_first_pod(400);
-        scene.finish_run_at(12_000)
+        harness.delete_first_pod(400);
+        harness.finish_run_at(12_000)
     };
     assert_eq!(run(false), run(true));
 }
 
 #[test]
 fn cpu_contention_ends_with_the_last_overlapping_busy_period() {
-    let mut scene = Harness::new(cpu_contention_spec(Some(fixed_ms(50)), |_, _| {}), 1, 4);
-    scene.call_traffic_at(1_000, |traffic, ctx| traffic.processors_work(at_ms(2_000), ctx));
-    scene.call_traffic_at(1_500, |traffic, ctx| traffic.processors_work(at_ms(1_800), ctx));
-    scene.call_traffic_at(1_900, |traffic, ctx| traffic.processors_work(at_ms(2_500), ctx));
-    scene.run_until(2_499);
-    assert!(scene.traffic.is_cpu_contended());
-    scene.run_until(2_500);
-    assert!(!scene.traffic.is_cpu_contended());
-    assert_eq!(scene.events_processed, 2, "the one that came to nothing costs no event");
+    let mut harness = Harness::new(cpu_contention_spec(Some(fixed_ms(50)), |_, _| {}), 1, 4);
+    harness.call_traffic_at(1_000, |traffic, ctx| traffic.processors_work(at_ms(2_000), ctx));
+    harness.call_traffic_at(1_500, |traffic, ctx| traffic.processors_work(at_ms(1_800), ctx));
+    harness.call_traffic_at(1_900, |traffic, ctx| traffic.processors_work(at_ms(2_500), ctx));
+    harness.run_until(2_499);
+    assert!(harness.traffic.is_cpu_contended());
+    harness.run_until(2_500);
+    assert!(!harness.traffic.is_cpu_contended());
+    assert_eq!(harness.events_processed, 2, "the one that came to nothing costs no event");
 }
 
 #[test]
 fn a_graceful_exit_waits_for_the_slow_requests() {
     let spec = cpu_contention_spec(Some(fixed_ms(80)), |spec, _| set_on_sigterm(spec, OnSigterm::CloseIdle));
-    let exit = |works: bool| {
-        let mut scene = Harness::new(spec.clone(), 5, 4);
-        if works {
-            scene.call_traffic_at(9_800, |traffic, ctx| traffic.processors_work(at_ms(11_000), ctx));
+    let exit = |contended: bool| {
+        let mut harness = Harness::new(spec.clone(), 5, 4);
+        if contended {
+            harness.call_traffic_at(9_800, |traffic, ctx| traffic.processors_work(at_ms(11_000), ctx));
         }
-        let pod = scene.pods[0];
-        scene.set_endpoint(pod, Endpoint::Absent);
-        scene.call_traffic_at(10_000, |traffic, ctx| traffic.sigterm(pod, ctx));
-        while scene.traffic.serving(pod) == Serving::Closing || scene.events_processed == 0 {
-            let next = scene.fake.now + Span::millis(1);
-            scene.run_until(next.nanos() / 1_000_000);
+        let pod = harness.pods[0];
+        harness.set_endpoint(pod, Endpoint::Absent);
+        harness.call_traffic_at(10_000, |traffic, ctx| traffic.sigterm(pod, ctx));
+        while harness.traffic.serving(pod) == Serving::Closing || harness.events_processed == 0 {
+            let next = harness.fake.now + Span::millis(1);
+            harness.run_until(next.nanos() / 1_000_000);
         }
-        scene.fake.now.since(at_ms(10_000))
+        harness.fake.now.since(at_ms(10_000))
     };
     assert!(exit(false) <= Span::millis(6) && exit(true) > Span::millis(40));
 }

@@ -75,7 +75,7 @@ impl Harness {
         }
         let traffic = Traffic::begin(&mut fake.ctx());
         let client = nodes.pop().expect("the client's node is the last");
-        let mut scene = Harness {
+        let mut harness = Harness {
             fake,
             traffic,
             pods,
@@ -85,14 +85,14 @@ impl Harness {
             notices: Vec::new(),
             events_processed: 0,
         };
-        let workers = scene.workers.clone();
-        scene.call_traffic_at(0, |traffic, ctx| {
+        let workers = harness.workers.clone();
+        harness.call_traffic_at(0, |traffic, ctx| {
             for (slot, node) in workers.into_iter().enumerate() {
                 traffic.name_node(node, Name::new("workers").part(slot as u64), Some(PoolId(0)), ctx);
             }
             traffic.name_node(client, Name::new("clients").part(0), Some(PoolId(1)), ctx);
         });
-        scene
+        harness
     }
     pub(super) fn call_traffic_at(&mut self, millis: u64, act: impl FnOnce(&mut Traffic, &mut Ctx<'_>)) {
         self.run_until(millis);
@@ -143,7 +143,6 @@ impl Harness {
         self.set_endpoint(pod, Endpoint::Ready);
         pod
     }
-    /// Creates a pod of the ReplicaSet on a worker and starts its container.
     pub(super) fn start_pod(&mut self, set: SetId, worker: usize, millis: u64) -> PodId {
         self.run_until(millis);
         let pod = add_pod(&mut self.fake, set, self.workers[worker]);

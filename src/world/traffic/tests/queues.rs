@@ -16,16 +16,15 @@ fn an_overloaded_workload_times_out_almost_every_request() {
             group.arrivals = Arrivals::Constant;
             set_request_rate(group, per_sec);
         });
-        let mut scene = Harness::new(spec, 4, 1);
-        scene.finish_run_at(30_000)
+        let mut harness = Harness::new(spec, 4, 1);
+        harness.finish_run_at(30_000)
     };
-    // The workload can serve 20 requests per second (two at a time, 100 ms each), so 19 fit and 40 overload it.
-    let (easy, hard) = (run(19), run(40));
-    assert_eq!(easy.lost_in_all(), 0);
-    assert_eq!(hard.lost_in_all(), hard.lost_by(LossCause::Overload));
-    // The pod's request queue grows until the wait reaches the client's timeout. From then on, every response is too
-    // late.
-    assert!(hard.ok < 120 && hard.lost_in_all() > 1_000, "{hard:?}");
+    // The pod can serve 20 requests per second (two at a time, 100 ms each), so 19 fit and 40 overload it.
+    let (healthy, overloaded) = (run(19), run(40));
+    assert_eq!(healthy.lost_in_all(), 0);
+    assert_eq!(overloaded.lost_in_all(), overloaded.lost_by(LossCause::Overload));
+    // Under overload, the pod's queue grows until the wait exceeds the client timeout. All later requests are lost.
+    assert!(overloaded.ok < 120 && overloaded.lost_in_all() > 1_000, "{overloaded:?}");
 }
 
 #[test]
@@ -35,16 +34,16 @@ fn a_retry_reaches_a_healthy_pod_three_times_in_four() {
             let spec = termination_spec(OnSigterm::Exit, 2_000, |_, group| {
                 (group.settling, group.retries, group.retry_backoff) = (settling, retries, Span::millis(10))
             });
-            let mut scene = Harness::new(spec, 4, 4);
-            scene.delete_first_pod(200);
-            let ledger = scene.finish_run_at(20_000);
+            let mut harness = Harness::new(spec, 4, 4);
+            harness.delete_first_pod(200);
+            let ledger = harness.finish_run_at(20_000);
             (ledger.lost_in_all(), ledger.attempts - ledger.sent)
         };
-        let (once, twice) = (lost(0), lost(1));
-        // Expect 2000/s x 200.5 ms / 4 = 100 failed attempts. 95% of them are retried before kube-proxy removes the
-        // stopped pod, and a quarter of those retries fail too.
-        assert!(once.0.abs_diff(100) < 50 && once.1 == 0, "{settling:?} {once:?}");
-        assert!(twice.0.abs_diff(24) < 25 && twice.1.abs_diff(100) < 50, "{settling:?} {twice:?}");
+        let (no_retry, one_retry) = (lost(0), lost(1));
+        // The stopped pod gets a quarter of 2000 requests/s for 200.5 ms, so 100 first attempts fail. With one retry,
+        // 95% are retried before kube-proxy removes the pod, and a quarter of those fail again.
+        assert!(no_retry.0.abs_diff(100) < 50 && no_retry.1 == 0, "{settling:?} {no_retry:?}");
+        assert!(one_retry.0.abs_diff(24) < 25 && one_retry.1.abs_diff(100) < 50, "{settling:?} {one_retry:?}");
     }
 }
 
@@ -53,9 +52,9 @@ fn a_retry_budget_bounds_the_retries() {
     let spec = termination_spec(OnSigterm::Exit, 1_000, |_, group| {
         (group.retries, group.retry_budget) = (3, Some(Ratio::from_ppm(1_000)))
     });
-    let mut scene = Harness::new(spec, 4, 4);
-    scene.delete_first_pod(200);
-    let ledger = scene.finish_run_at(12_000);
+    let mut harness = Harness::new(spec, 4, 4);
+    harness.delete_first_pod(200);
+    let ledger = harness.finish_run_at(12_000);
     assert!(ledger.attempts - ledger.sent <= 12, "{ledger:?}");
     assert!(ledger.lost_in_all() > 10);
 }
@@ -63,7 +62,7 @@ fn a_retry_budget_bounds_the_retries() {
 #[test]
 fn requests_slower_than_the_client_timeout_are_abandoned() {
     let spec = spec_with_one_group(|spec, _| spec.apps[AppId(0)].latency = fixed_ms(3_000));
-    let mut scene = Harness::new(spec, 4, 2);
-    let ledger = scene.finish_run_at(10_000);
+    let mut harness = Harness::new(spec, 4, 2);
+    let ledger = harness.finish_run_at(10_000);
     assert_eq!((ledger.abandoned, ledger.exposed), (ledger.sent, Span::ZERO));
 }

@@ -22,15 +22,15 @@ fn simulated_refused_requests(trials: u64) -> (f64, f64) {
     let removal = Dist::Exponential { base: Span::ZERO, mean: MEAN_ENDPOINT_REMOVAL_DELAY };
     let (mut sum, mut squares) = (0.0, 0.0);
     for trial in 0..trials {
-        let mut scene = Harness::new(spec.clone(), trial, 2);
-        let pod = scene.pods[0];
-        scene.set_endpoint(pod, Endpoint::Absent);
-        scene.call_traffic_at(1_000, |traffic, ctx| traffic.sigterm(pod, ctx));
+        let mut harness = Harness::new(spec.clone(), trial, 2);
+        let pod = harness.pods[0];
+        harness.set_endpoint(pod, Endpoint::Absent);
+        harness.call_traffic_at(1_000, |traffic, ctx| traffic.sigterm(pod, ctx));
         let lag = removal.sample(&mut Draws::new(trial, 1).at(0, Name::new("removal"), 0));
-        // Round the lag to whole milliseconds, which `Harness` requires.
+        // Round the delay of the kube-proxy update to whole milliseconds, the unit of time in `Harness`.
         let lag = (lag.as_nanos() + 500_000) / 1_000_000;
-        scene.sync_client_rules(1_000 + lag);
-        let ledger = scene.finish_run_at(1_000 + lag);
+        harness.sync_client_rules(1_000 + lag);
+        let ledger = harness.finish_run_at(1_000 + lag);
         let refused = ledger.lost_by(LossCause::Refused) as f64;
         sum += refused;
         squares += refused * refused;

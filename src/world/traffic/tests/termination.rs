@@ -9,20 +9,20 @@ use crate::world::store::Endpoint;
 use crate::world::traffic::RequestTotals;
 
 fn run_pod_deletion(spec: Spec, seed: u64, rule_update_lag_ms: u64) -> RequestTotals {
-    let mut scene = Harness::new(spec, seed, 4);
-    scene.delete_first_pod(rule_update_lag_ms);
-    scene.finish_run_at(60_000)
+    let mut harness = Harness::new(spec, seed, 4);
+    harness.delete_first_pod(rule_update_lag_ms);
+    harness.finish_run_at(60_000)
 }
 
 /// Runs a pod that closes its idle keep-alive connections 5 s after kube-proxy has removed its endpoint.
 fn run_idle_close_race(idempotent: bool, seed: u64) -> RequestTotals {
     let spec = termination_spec(OnSigterm::CloseIdle, 100_000, |_, group| use_keep_alive(group, idempotent));
-    let mut scene = Harness::new(spec, seed, 4);
-    let pod = scene.pods[0];
-    scene.set_endpoint(pod, Endpoint::Absent);
-    scene.sync_client_rules(10_000);
-    scene.call_traffic_at(15_000, |traffic, ctx| traffic.sigterm(pod, ctx));
-    scene.finish_run_at(20_000)
+    let mut harness = Harness::new(spec, seed, 4);
+    let pod = harness.pods[0];
+    harness.set_endpoint(pod, Endpoint::Absent);
+    harness.sync_client_rules(10_000);
+    harness.call_traffic_at(15_000, |traffic, ctx| traffic.sigterm(pod, ctx));
+    harness.finish_run_at(20_000)
 }
 
 #[test]
@@ -31,25 +31,25 @@ fn an_exit_without_pre_stop_causes_refusals_resets_and_black_holes() {
     let mut lost = [0; 4];
     const SIMULATION_RUNS: u64 = 100;
     for seed in 0..SIMULATION_RUNS {
-        let mut scene = Harness::new(spec.clone(), seed, 4);
-        scene.delete_first_pod(1_000);
-        let ledger = scene.finish_run_at(11_000);
+        let mut harness = Harness::new(spec.clone(), seed, 4);
+        harness.delete_first_pod(1_000);
+        let ledger = harness.finish_run_at(11_000);
         for (sum, loss) in
             lost.iter_mut().zip([LossCause::Refused, LossCause::Reset, LossCause::BlackHole, LossCause::NoEndpoint])
         {
             *sum += ledger.lost_by(loss);
         }
     }
-    // The pod gets 100 requests per second. They are refused from 5 ms to 205 ms (plus 0.5 ms in transit), reset if in
-    // their 5 ms of service, and black-holed from 205 ms to 1 s. Stale conntrack entries are not hit yet, because a
-    // source port cycle takes 7.8 s at 400 per second. Each tolerance is five standard deviations.
-    let near = |lost: u64, a_run: f64| {
-        let mean = a_run * SIMULATION_RUNS as f64;
+    // The pod gets 100 requests/s. After SIGTERM, it refuses them for 200.5 ms, resets those of the last 5 ms, and is
+    // unreachable for 795 ms. No source port is reused yet (that takes 7.8 s), so stale conntrack entries play no part.
+    // Each count of lost requests may be off by five standard deviations.
+    let assert_lost_about = |lost: u64, per_run: f64| {
+        let mean = per_run * SIMULATION_RUNS as f64;
         assert!((lost as f64 - mean).abs() < 5.0 * libm::sqrt(mean), "{lost} for {mean}");
     };
-    near(lost[0], 100.0 * 0.2005);
-    near(lost[1], 100.0 * 0.005);
-    near(lost[2], 100.0 * 0.795);
+    assert_lost_about(lost[0], 100.0 * 0.2005);
+    assert_lost_about(lost[1], 100.0 * 0.005);
+    assert_lost_about(lost[2], 100.0 * 0.795);
     assert_eq!(lost[3], 0);
 }
 
@@ -71,17 +71,17 @@ fn a_drain_after_endpoint_removal_puts_no_request_at_risk() {
             group.connections = connections;
             group.idempotent = false;
         });
-        let mut scene = Harness::new(spec, 7, 4);
-        let pod = scene.pods[0];
-        scene.set_endpoint(pod, Endpoint::Absent);
-        scene.sync_client_rules(10_100);
-        scene.call_traffic_at(15_000, |traffic, ctx| traffic.sigterm(pod, ctx));
-        let ledger = scene.finish_run_at(60_000);
+        let mut harness = Harness::new(spec, 7, 4);
+        let pod = harness.pods[0];
+        harness.set_endpoint(pod, Endpoint::Absent);
+        harness.sync_client_rules(10_100);
+        harness.call_traffic_at(15_000, |traffic, ctx| traffic.sigterm(pod, ctx));
+        let ledger = harness.finish_run_at(60_000);
         assert_eq!((ledger.lost_in_all(), ledger.exposed), (0, Span::ZERO), "{connections:?}");
         assert_eq!(ledger.expected_lost, 0.0);
-        assert!(scene.notices.contains(&Notice::ContainerExited(pod)));
+        assert!(harness.notices.contains(&Notice::ContainerExited(pod)));
         let tells = |fact: &Fact| matches!(fact, Fact::Exposed { .. } | Fact::ExposureBegan { .. });
-        assert!(!scene.trace_events.iter().any(tells));
+        assert!(!harness.trace_events.iter().any(tells));
     }
 }
 
@@ -104,7 +104,7 @@ fn non_idempotent_requests_lose_the_idle_close_race_for_one_network_delay() {
         lost += ledger.lost_in_all();
         expected += ledger.expected_lost;
     }
-    // The pod has a quarter of the connections on average: 100,000/s x 0.5 ms x 1/4 = 12.5 lost requests per run.
+    // On average, the pod has a quarter of the connections, so a run loses 100,000/s x 0.5 ms / 4 = 12.5 requests.
     assert!((expected / 40.0 - 12.5).abs() < 3.0, "{expected}");
     assert!((lost as f64 - expected).abs() < 5.0 * libm::sqrt(expected), "{lost} for {expected}");
 }
@@ -136,25 +136,30 @@ fn expected_losses_equal_the_mean_over_seeds() {
 fn time_at_risk_does_not_depend_on_the_request_rate() {
     let exposed_with_lag =
         |per_sec, lag| run_pod_deletion(termination_spec(OnSigterm::Exit, per_sec, |_, _| {}), 3, lag).exposed;
-    let exposed = |per_sec| exposed_with_lag(per_sec, 150);
-    // Requests are at risk from 5.5 ms before the pod's exit until the kube-proxy rules are updated at 150 ms.
-    assert_eq!(exposed(1), Span::micros(150_500));
-    assert_eq!(exposed(1_000_000), exposed(1));
-    let holed = |per_sec| exposed_with_lag(per_sec, 1_000);
-    // Stale conntrack entries are hit only if the client cycles through all source ports before they expire.
-    assert!(holed(1) < Span::secs(2) && holed(1_000_000) > Span::secs(40), "{} {}", holed(1), holed(1_000_000));
+    let time_at_risk = |per_sec| exposed_with_lag(per_sec, 150);
+    // Requests can be lost from 5.5 ms before the pod exits (5 ms after SIGTERM) until kube-proxy syncs at 150 ms.
+    assert_eq!(time_at_risk(1), Span::micros(150_500));
+    assert_eq!(time_at_risk(1_000_000), time_at_risk(1));
+    let with_black_hole = |per_sec| exposed_with_lag(per_sec, 1_000);
+    // Stale conntrack entries prolong the losses only at rates that reuse source ports before the entries expire.
+    assert!(
+        with_black_hole(1) < Span::secs(2) && with_black_hole(1_000_000) > Span::secs(40),
+        "{} {}",
+        with_black_hole(1),
+        with_black_hole(1_000_000)
+    );
 }
 
 #[test]
 fn a_graceful_exit_takes_longer_with_more_requests_in_flight() {
     let exit = |per_sec| {
         let spec = termination_spec(OnSigterm::CloseIdle, per_sec, |_, _| {});
-        let mut scene = Harness::new(spec, 3, 1);
-        let pod = scene.pods[0];
-        scene.call_traffic_at(10_000, |traffic, ctx| traffic.sigterm(pod, ctx));
+        let mut harness = Harness::new(spec, 3, 1);
+        let pod = harness.pods[0];
+        harness.call_traffic_at(10_000, |traffic, ctx| traffic.sigterm(pod, ctx));
         let mut now = 10_005;
-        while !scene.notices.contains(&Notice::ContainerExited(pod)) {
-            scene.run_until(now);
+        while !harness.notices.contains(&Notice::ContainerExited(pod)) {
+            harness.run_until(now);
             now += 1;
         }
         now
@@ -167,21 +172,23 @@ fn a_graceful_exit_takes_longer_with_more_requests_in_flight() {
 fn connections_between_the_filter_and_nat_commits_are_black_holed() {
     for settling in [RequestModel::Interval, RequestModel::PerRequest] {
         let spec = termination_spec(OnSigterm::Exit, 10_000, |_, group| group.settling = settling);
-        let mut scene = Harness::new(spec, 1, 1);
-        let pod = scene.pods[0];
-        scene.set_endpoint(pod, Endpoint::Absent);
-        scene.sync_client_rules(1_000);
-        scene.call_traffic_at(1_000, |traffic, ctx| traffic.sigterm(pod, ctx));
-        scene.add_ready_pod(0, 1_200);
-        scene.sync_client_rules(2_000);
-        let ledger = scene.finish_run_at(2_500);
-        // The 4 to 12 ms between the iptables filter and nat commits black-hole 40 to 120 requests at 10,000 per
-        // second.
-        let (hole, nobody) = (ledger.lost_by(LossCause::BlackHole), ledger.lost_by(LossCause::NoEndpoint));
-        assert!((25..=150).contains(&hole) && (9_600..=10_400).contains(&nobody), "{settling:?}: {hole}, {nobody}");
+        let mut harness = Harness::new(spec, 1, 1);
+        let pod = harness.pods[0];
+        harness.set_endpoint(pod, Endpoint::Absent);
+        harness.sync_client_rules(1_000);
+        harness.call_traffic_at(1_000, |traffic, ctx| traffic.sigterm(pod, ctx));
+        harness.add_ready_pod(0, 1_200);
+        harness.sync_client_rules(2_000);
+        let ledger = harness.finish_run_at(2_500);
+        // At 10,000 requests/s, 40 to 120 time out in the 4 to 12 ms between the iptables filter and nat commits.
+        let (timed_out, rejected) = (ledger.lost_by(LossCause::BlackHole), ledger.lost_by(LossCause::NoEndpoint));
+        assert!(
+            (25..=150).contains(&timed_out) && (9_600..=10_400).contains(&rejected),
+            "{settling:?}: {timed_out}, {rejected}"
+        );
         // Adding a second endpoint loses no request, because the iptables nat table already forwards.
-        scene.add_ready_pod(0, 2_600);
-        scene.sync_client_rules(3_000);
-        assert_eq!(scene.finish_run_at(3_500).lost_by(LossCause::BlackHole), hole);
+        harness.add_ready_pod(0, 2_600);
+        harness.sync_client_rules(3_000);
+        assert_eq!(harness.finish_run_at(3_500).lost_by(LossCause::BlackHole), timed_out);
     }
 }
