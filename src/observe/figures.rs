@@ -17,6 +17,7 @@ use crate::world::messages::fact::{Fact, LossCause, StepPhase, UpgradeUnit};
 use crate::world::spec::PdbRule;
 use crate::world::store::{ApiError, PodObject, Store};
 
+pub use super::occurrence::Occurrence;
 // The names of earlier releases.
 pub use self::{Occurrence as First, PdbDemand as Demand, RunStatistics as Figures};
 
@@ -35,15 +36,6 @@ pub struct StepSpan {
     pub end: Option<Time>,
 }
 
-/// The time and simulation event at which something occurred, usually for the first time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Occurrence {
-    /// The simulated time of the occurrence.
-    pub at: Time,
-    /// The ID of the simulation event that was being processed.
-    pub event: u64,
-}
-
 /// The number of healthy pods that a PodDisruptionBudget requires.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PdbDemand {
@@ -51,8 +43,8 @@ pub struct PdbDemand {
     pub apps: Vec<AppId>,
     /// The required number of healthy pods, used if `rule` is `None`.
     pub healthy: u32,
-    /// The PodDisruptionBudget's rule, set if any of its workloads can be scaled. The required number of healthy pods
-    /// is then computed from the current replica count.
+    /// The PodDisruptionBudget's `minAvailable` or `maxUnavailable`, set if any of its workloads can be scaled. The
+    /// required number of healthy pods then follows the current replica count.
     pub rule: Option<PdbRule>,
 }
 
@@ -74,8 +66,8 @@ impl PdbDemand {
 /// Returns, for each workload, the indices of the PodDisruptionBudget requirements (`demands`) that apply to it.
 fn pdb_indices_by_workload(workload_count: usize, demands: &[PdbDemand]) -> IdVec<AppId, Vec<usize>> {
     let mut on: IdVec<AppId, Vec<usize>> = (0..workload_count).map(|_| Vec::new()).collect();
-    for (place, demand) in demands.iter().enumerate() {
-        demand.apps.iter().for_each(|app| on[*app].push(place));
+    for (index, demand) in demands.iter().enumerate() {
+        demand.apps.iter().for_each(|app| on[*app].push(index));
     }
     on
 }
@@ -116,7 +108,7 @@ pub struct AppPods {
     pub created: u64,
     /// The most times that any one replica was replaced.
     pub moves_max: u64,
-    /// For each deleted pod that has no replacement yet, how many times its replica had been replaced. Oldest first.
+    /// One entry for each deleted pod that awaits a replacement, oldest first: how many predecessors that pod had.
     pending_replacement_counts: VecDeque<u32>,
 }
 
@@ -189,7 +181,7 @@ impl Quorum {
 impl RunStatistics {
     /// Returns the upgrade phases in progress, ordered by start time.
     pub(crate) fn upgrade_steps_in_progress(&self) -> impl Iterator<Item = &StepSpan> {
-        self.steps_in_progress.iter().map(|(_, place)| &self.steps[*place])
+        self.steps_in_progress.iter().map(|(_, index)| &self.steps[*index])
     }
 
     /// Creates the statistics of a healthy cluster with `voters` etcd members, a leader in `term` and all `replicas`
@@ -246,10 +238,10 @@ impl RunStatistics {
         self.record_upgrade_progress(now);
         let same = |step: &StepSpan| step.actor == actor && step.phase == phase;
         if let Some(last) =
-            self.steps_in_progress.iter().rposition(|(of, place)| *of == unit && same(&self.steps[*place]))
+            self.steps_in_progress.iter().rposition(|(of, index)| *of == unit && same(&self.steps[*index]))
         {
-            let (_, place) = self.steps_in_progress.remove(last);
-            self.steps[place].end = Some(now);
+            let (_, index) = self.steps_in_progress.remove(last);
+            self.steps[index].end = Some(now);
         }
     }
 
@@ -281,17 +273,12 @@ impl RunStatistics {
             Fact::StepBegan { actor, unit, phase } => {
                 self.record_upgrade_progress(heard.at);
                 self.steps_in_progress.push((unit, self.steps.len()));
-                push_growing_in_large_steps(
-                    &mut self.steps,
-                    StepSpan { actor, unit, phase, start: heard.at, end: None },
-                );
+                let step = StepSpan { actor, unit, phase, start: heard.at, end: None };
+                push_growing_in_large_steps(&mut self.steps, step);
             }
             Fact::StepEnded { actor, unit, phase } => self.on_step_ended(actor, unit, phase, heard.at),
             Fact::RolloutStalled { app } => self.stalled.push((app, first)),
-            Fact::SkewBroken { .. } => {
-                self.skew.0 += 1;
-                self.skew.1 = self.skew.1.or(Some(first));
-            }
+            Fact::SkewBroken { .. } => self.skew = (self.skew.0 + 1, self.skew.1.or(Some(first))),
             Fact::ExposureBegan { .. } => {
                 self.exposed.begin(heard.at);
                 self.first_exposed = self.first_exposed.or(Some(first));
@@ -361,14 +348,12 @@ impl RunStatistics {
         self.quorum.margin_min = self.quorum.margin_min.min(margin);
         self.quorum.up_min = self.quorum.up_min.min(members_up);
         self.quorum.broken.set(margin < 0, occurrence.at);
-        if margin < 0 {
-            self.quorum.first_break = self.quorum.first_break.or(Some(occurrence));
-        }
+        self.quorum.first_break = self.quorum.first_break.or((margin < 0).then_some(occurrence));
     }
 
     fn adjust_healthy_count(&mut self, app: AppId, increment: bool, occurrence: Occurrence) {
-        if let Err(place) = self.apps_with_health_change.binary_search(&app) {
-            self.apps_with_health_change.insert(place, app);
+        if let Err(index) = self.apps_with_health_change.binary_search(&app) {
+            self.apps_with_health_change.insert(index, app);
         }
         let app = &mut self.apps[app];
         app.healthy = if increment { app.healthy + 1 } else { app.healthy.saturating_sub(1) };
@@ -403,7 +388,8 @@ impl RunStatistics {
         occurrence: Occurrence,
     ) {
         let app = pod.app;
-        // Skip the PDB check for an operator's deletion: it checks safety itself, and its PDB often allows no eviction.
+        // Do not check PDBs when an operator deletes its own pod: it checks safety itself, and its PDB often blocks
+        // all.
         if self.pod_removals.last_operator_deletion_event == Some(occurrence.event) {
             return;
         }
@@ -417,7 +403,7 @@ impl RunStatistics {
         let all = self
             .pdb_requirements_by_app
             .get_or_insert_with(|| Arc::new(pdb_indices_by_workload(self.apps.len(), demands)));
-        let mut concerned = all[app].iter().map(|place| &demands[*place]);
+        let mut concerned = all[app].iter().map(|index| &demands[*index]);
         if concerned.any(|demand| healthy(&demand.apps) < demand.required_healthy_pods(store)) {
             self.budget.0 += 1;
             self.budget.1 = self.budget.1.or(Some(occurrence));
@@ -432,8 +418,8 @@ impl RunStatistics {
             self.apps[object.app].pending_replacement_counts.push_back(moves);
             if let Some(old) = store.pods().before(pod).filter(|old| old.ready) {
                 self.adjust_healthy_count(object.app, false, occurrence);
-                // A force deletion is checked against PodDisruptionBudgets, but garbage collection after node deletion
-                // is not.
+                // If the pod's node still exists, this is a force deletion rather than garbage collection, so check
+                // PDBs.
                 if old.node.is_some_and(|node| store.nodes().now(node).exists) {
                     self.check_pdbs_after_delete(old, store, demands, occurrence);
                 }

@@ -294,7 +294,7 @@ pub fn can_violate(name: &str, fact: &Fact) -> bool {
     find(name).is_none_or(|law| (law.shows)(fact))
 }
 
-/// The start of the run, used when no first occurrence was recorded.
+/// The time reported for an invariant violation whose first occurrence was not recorded: the start of the run.
 const OCCURRENCE_AT_RUN_START: Occurrence = Occurrence { at: Time::ZERO, event: 0 };
 
 fn check_etcd_quorum(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
@@ -339,26 +339,18 @@ pub(crate) fn check_app_quorum(
 fn check_request_loss_risk_time(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
     objective.max_exposed.filter(|most| evidence.exposed > *most)?;
     let first = evidence.figures.first_exposed.unwrap_or(OCCURRENCE_AT_RUN_START);
-    let message = match evidence.exposed < Span::millis(1) {
-        true => format!("at risk of dropping requests for less than 1 ms ({} lost in this run)", evidence.lost),
-        false => {
-            let exposed = evidence.exposed.as_secs_f64();
-            format!("at risk of dropping requests for {exposed:.3} s ({} lost in this run)", evidence.lost)
-        }
+    let duration = match evidence.exposed < Span::millis(1) {
+        true => "less than 1 ms".to_owned(),
+        false => format!("{:.3} s", evidence.exposed.as_secs_f64()),
     };
+    let message = format!("at risk of dropping requests for {duration} ({} lost in this run)", evidence.lost);
     Some(InvariantViolation { first, message })
 }
 
 fn check_lost_requests(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
     objective.max_lost.filter(|most| evidence.lost > *most)?;
-    let first = evidence
-        .figures
-        .first_lost
-        .iter()
-        .flatten()
-        .min_by_key(|first| first.at)
-        .copied()
-        .unwrap_or(OCCURRENCE_AT_RUN_START);
+    let earliest = evidence.figures.first_lost.iter().flatten().min_by_key(|first| first.at);
+    let first = earliest.copied().unwrap_or(OCCURRENCE_AT_RUN_START);
     Some(InvariantViolation { first, message: format!("{} requests were lost", evidence.lost) })
 }
 
@@ -427,7 +419,7 @@ fn check_app_availability(evidence: &RunEvidence<'_>, _: &Objective) -> Option<I
     let mut down = availability::unavailable_workloads(evidence.figures, evidence.spec).collect_vec();
     down.dyn_sort_by_key(|(app, first)| (first.at, *app));
     let (app, first) = *down.first()?;
-    let (asked, healthy) = (&evidence.spec.apps[app], evidence.figures.apps[app].healthy);
+    let (workload, healthy) = (&evidence.spec.apps[app], evidence.figures.apps[app].healthy);
     let others = match down.len() - 1 {
         0 => String::new(),
         1 => "; 1 other workload is also unavailable".to_owned(),
@@ -435,16 +427,17 @@ fn check_app_availability(evidence: &RunEvidence<'_>, _: &Objective) -> Option<I
     };
     let message = format!(
         "workload {} has only {healthy} of {} pods ready after the upgrade{others}",
-        asked.name, asked.replicas
+        workload.name, workload.replicas
     );
     Some(InvariantViolation { first, message })
 }
 
 fn check_rollout_progress(evidence: &RunEvidence<'_>, _: &Objective) -> Option<InvariantViolation> {
     let (app, first) = *evidence.figures.stalled.first()?;
-    let asked = &evidence.spec.apps[app];
-    let deadline = asked.rollout.progress_deadline;
-    let message = format!("the rollout of {} made no progress for {deadline} (ProgressDeadlineExceeded)", asked.name);
+    let workload = &evidence.spec.apps[app];
+    let deadline = workload.rollout.progress_deadline;
+    let message =
+        format!("the rollout of {} made no progress for {deadline} (ProgressDeadlineExceeded)", workload.name);
     Some(InvariantViolation { first, message })
 }
 
@@ -505,9 +498,7 @@ mod tests {
         };
         let strict = Objective::default();
         assert!(check_upgrade_completion(&evidence, &strict).is_some());
-        assert!(
-            check_upgrade_completion(&evidence, &Objective { completion: Completion::MayStopSafely, ..strict })
-                .is_none()
-        );
+        let lenient = Objective { completion: Completion::MayStopSafely, ..strict };
+        assert!(check_upgrade_completion(&evidence, &lenient).is_none());
     }
 }

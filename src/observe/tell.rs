@@ -170,11 +170,7 @@ fn describe_api_client_event(fact: &Fact, names: &DisplayNames) -> Option<String
         ClientKind::Elected(of, on) => format!("{} on master-{}", component_name(of), on.index() + 1),
         ClientKind::Operator(_) => "the operator's API client".to_owned(),
     };
-    Some(if served {
-        format!("{who} connected to the API server")
-    } else {
-        format!("{who} lost access to the API server")
-    })
+    Some(format!("{who} {} the API server", if served { "connected to" } else { "lost access to" }))
 }
 
 fn describe_rollout(app: &str, stage: RolloutStage, percent: u32) -> String {
@@ -209,12 +205,8 @@ fn describe_request_event(fact: &Fact, names: &DisplayNames) -> Option<String> {
                 true => "less than 1 ms".to_owned(),
                 false => format!("{:.3} s", lasting.as_secs_f64()),
             };
-            format!(
-                "requests from {} were at risk of being dropped{} for {lasting} ({})",
-                group(of),
-                at_pod(at),
-                loss.name()
-            )
+            let (group, at_pod) = (group(of), at_pod(at));
+            format!("requests from {group} were at risk of being dropped{at_pod} for {lasting} ({})", loss.name())
         }
         Fact::ExposureBegan { group: of, pod: at, loss } => {
             format!("requests from {} are now at risk of being dropped{} ({})", group(of), at_pod(at), loss.name())
@@ -247,7 +239,7 @@ fn describe_operator_event(fact: &Fact, names: &DisplayNames) -> Option<String> 
     })
 }
 
-/// Tries each function that describes one category of trace events. `None` if the event is in no such category.
+/// Describes a trace event about a pod, node, control-plane process, request, launch, API client or operator.
 fn try_each_event_describer(fact: &Fact, names: &DisplayNames) -> Option<String> {
     describe_pod_event(fact, names)
         .or_else(|| describe_node_event(fact, names))
@@ -270,10 +262,7 @@ pub fn fact(fact: &Fact, names: &DisplayNames) -> String {
         Fact::NodeRegistered { node: at, version } => {
             format!("node {} registered with version {version}", node_name(names, at))
         }
-        Fact::RolloutStalled { app } => {
-            let app = workload_name(names, app);
-            format!("the rollout of {app} exceeded its progress deadline")
-        }
+        Fact::RolloutStalled { app } => describe_rollout(workload_name(names, app), RolloutStage::Late, 0),
         Fact::RulesProgrammed { node: at, app } => {
             format!("kube-proxy on {} updated its rules for {}", node_name(names, at), workload_name(names, app))
         }
@@ -304,7 +293,7 @@ pub fn fact(fact: &Fact, names: &DisplayNames) -> String {
             format!("{}: {} phase ended", upgrade_unit_name(names, of), left.name())
         }
         Fact::PlanEnded { actor, completed } => {
-            // The agent with id 0 is the upgrade tool. All others are rollouts or background controllers.
+            // Actor 0 is the upgrade tool. All other actors are rollouts or background controllers.
             let subject = if actor.index() == 0 { "the upgrade" } else { "a rollout or other background operation" };
             format!("{subject} {}", if completed { "completed" } else { "failed" })
         }
@@ -340,8 +329,8 @@ pub(crate) fn causal_chain_to(trace: &Trace, record: &Record) -> Vec<String> {
 }
 
 fn causal_chain_at(trace: &Trace, effect_index: usize) -> Vec<String> {
-    let places = causal_chain_indices(trace, effect_index);
-    let mut lines = places.iter().map(|place| describe_record(&trace.records[*place], &trace.names)).collect_vec();
+    let indices = causal_chain_indices(trace, effect_index);
+    let mut lines = indices.iter().map(|index| describe_record(&trace.records[*index], &trace.names)).collect_vec();
     if lines.len() > MAX_CAUSAL_CHAIN_EVENTS {
         let cut = lines.len() - MAX_CAUSAL_CHAIN_EVENTS;
         lines.splice(1..=cut, [format!("... {cut} events omitted")]);

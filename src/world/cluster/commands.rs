@@ -20,7 +20,7 @@ enum CommandOutcome {
     Write(Change),
     /// The command succeeded or failed immediately.
     Finished(ApiResult),
-    /// The command is in progress. The code that completes it sends the response.
+    /// The command has started. Its result is sent to the issuer later, when the command completes.
     InProgress,
 }
 
@@ -35,8 +35,7 @@ impl World {
         client
     }
 
-    /// Fills `pods` with each control-plane node's static pods, and returns whether the operator's client can reach the
-    /// API.
+    /// Fills `pods` with each control-plane node's static pods. Returns an error if `client` cannot reach the API.
     pub fn reported(&mut self, client: ClientId, pods: &mut Vec<[StaticPod; 4]>) -> Result<(), ApiError> {
         pods.clear();
         let serves = self.etcd.serving_predicate();
@@ -131,10 +130,8 @@ impl World {
             }
             Command::RemoveMember(master) => {
                 self.api.retire_managed_replica(master, &mut ctx!(self));
-                self.submit_etcd_member_change(
-                    MemberChange::Remove(master),
-                    EtcdMemberChangeRequester::Operator(reply_to),
-                );
+                let requester = EtcdMemberChangeRequester::Operator(reply_to);
+                self.submit_etcd_member_change(MemberChange::Remove(master), requester);
                 return InProgress;
             }
             Command::MoveLeader { from, to } => self.etcd.move_leader(from, to, &mut ctx!(self)),
@@ -231,8 +228,7 @@ impl World {
         let version = self.static_pods.starts(replica, process, self.cloud.instances()[node].version);
         match process {
             ControlPlaneProcess::Etcd => {
-                let version = self.etcd_version(version);
-                self.etcd.start(replica, version, &mut ctx!(self));
+                self.etcd.start(replica, self.spec.control_plane.etcd_of(version), &mut ctx!(self))
             }
             ControlPlaneProcess::ApiServer => self.api.start(replica, node, version, &mut ctx!(self)),
             ControlPlaneProcess::ControllerManager => {

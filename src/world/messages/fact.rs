@@ -7,6 +7,7 @@ use crate::world::messages::membership::Membership;
 use crate::world::store::{ApiError, Component, Endpoint, NodeReady};
 use crate::world::tables::watch::ClientKind;
 
+pub use crate::world::instance::LaunchFailure;
 // The names of earlier releases.
 pub use self::{LaunchFailure as Refusal, LossCause as Loss, UpgradeUnit as Unit};
 
@@ -76,28 +77,6 @@ impl LossCause {
             LossCause::NoTarget => "no healthy load balancer target",
             LossCause::ServerError => "pod returned a 5xx error",
             LossCause::Dns => "DNS lookup failed",
-        }
-    }
-}
-
-/// Why a node group failed to launch an instance.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum LaunchFailure {
-    /// The cloud account's instance quota is exhausted.
-    Quota,
-    /// The zone has insufficient capacity.
-    Zone,
-    /// The instance was launched but failed to start, or its subnet has too few free IP addresses.
-    Failed,
-}
-
-impl LaunchFailure {
-    /// The description of this launch failure, as shown in reports.
-    pub const fn name(self) -> &'static str {
-        match self {
-            LaunchFailure::Quota => "the cloud account's instance quota is exhausted",
-            LaunchFailure::Zone => "the zone has insufficient capacity",
-            LaunchFailure::Failed => "the instance failed to start",
         }
     }
 }
@@ -297,8 +276,8 @@ pub enum Fact {
     /// Of the `in_rotation` servers behind the API load balancer, `answering` would serve a new request. Servers that
     /// the load balancer would skip by retrying on another server are not counted.
     ApiServes { answering: u32, in_rotation: u32 },
-    /// A long-lived API client gained or lost service, meaning that it is connected and its writes are stored. Kubelets
-    /// and kube-proxies still count as served during an etcd outage of less than 5 s, which does not affect them.
+    /// A long-lived API client became able (`served`) or unable to use the API: to connect and have its writes stored.
+    /// An etcd outage of less than 5 s does not count for kubelets and kube-proxies, which it does not affect.
     ClientServed { client: ClientKind, served: bool },
     /// A client's request to the API failed.
     ApiFailed { error: ApiError },

@@ -5,8 +5,7 @@
 
 use super::{ClusterLayout, Spec};
 use crate::world::ids::PoolId;
-use crate::world::messages::fact::LaunchFailure;
-use crate::world::messages::reported::{Instance, RefusedLaunch};
+use crate::world::instance::{Instance, LaunchFailure, RefusedLaunch};
 
 /// A range of IP addresses from which each node of some node pools takes a fixed number when it is launched.
 #[derive(Clone, Debug)]
@@ -46,8 +45,8 @@ impl ClusterLayout {
         })
     }
 
-    /// Describes why an instance launch failed. [`LaunchFailure`] has no variant for a full subnet, so that case is reported
-    /// as [`LaunchFailure::Failed`] and detected here from the running `instances`.
+    /// Describes why an instance launch failed. [`LaunchFailure`] has no variant for a full subnet, so that case is
+    /// reported as [`LaunchFailure::Failed`] and detected here from the running `instances`.
     pub(crate) fn describe_launch_failure<'i, I>(&self, launch: &RefusedLaunch, instances: impl Fn() -> I) -> String
     where
         I: Iterator<Item = &'i Instance>,

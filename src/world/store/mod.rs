@@ -1,7 +1,7 @@
 //! The API object store: the state committed to etcd, plus recent history for watchers that lag behind.
 //!
-//! Components read it at their own watch cursor ([`VersionedObjects::at`]). Only admission of writes (this module's `apply`)
-//! reads the latest state.
+//! Components read it at their own watch cursor ([`VersionedObjects::at`]). Only admission of writes (this module's
+//! `apply`) reads the latest state.
 
 mod apply;
 mod change;
@@ -26,7 +26,7 @@ use std::sync::Arc;
 use crate::base::{CopyOnWrite, Id, IdVec, Name};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, BudgetId, NodeId, PodId, PoolId, SetId, VolumeId, ZoneId};
-use crate::world::spec::{ClusterLayout, NodeLocation, Spec};
+use crate::world::spec::{ClusterLayout, NodeLocation, Spec, UnhealthyEviction};
 use log::ChangeLog;
 
 // The names of earlier releases.
@@ -62,11 +62,6 @@ struct WorkloadInfo {
     pods_created: u32,
 }
 
-#[derive(Clone, Copy, Debug)]
-struct PdbSettings {
-    unhealthy_eviction_policy: crate::world::spec::UnhealthyEviction,
-}
-
 /// All API objects of the simulated cluster.
 #[derive(Clone, Debug)]
 pub struct Store {
@@ -93,7 +88,7 @@ pub struct Store {
     pods_by_app: IdVec<AppId, Vec<PodId>>,
     pods_by_node: IdVec<NodeId, Vec<PodId>>,
     workload_infos: IdVec<AppId, WorkloadInfo>,
-    pdb_settings: IdVec<BudgetId, PdbSettings>,
+    unhealthy_eviction_policies: IdVec<BudgetId, UnhealthyEviction>,
     /// Eviction rules of the API server version that handles the current request.
     pdb_bypass_rules: evict::PdbBypassRules,
     /// Node labels and taints, scheduling constraints and quotas.
@@ -132,7 +127,7 @@ impl Store {
             pods_by_app: IdVec::new(),
             pods_by_node: IdVec::new(),
             workload_infos: IdVec::new(),
-            pdb_settings: IdVec::new(),
+            unhealthy_eviction_policies: IdVec::new(),
             pdb_bypass_rules: evict::PdbBypassRules::for_version(&Behaviour::of(spec.control_plane.from)),
         };
         let mut budgets_of: IdVec<AppId, Vec<BudgetId>> = spec.apps.ids().map(|_| Vec::new()).collect();
@@ -140,24 +135,25 @@ impl Store {
             budget.apps.iter().for_each(|app| budgets_of[*app].push(BudgetId::from_index(index)));
         }
         budgets_of.iter_mut().for_each(Vec::dedup);
-        for (app, asked) in spec.apps.entries() {
-            let name = Name::new(&asked.name);
-            store.pods.add_workload(name, asked.grace);
-            let set = store.add_replica_set(ReplicaSetObject { app, template: 0, replicas: asked.replicas });
-            let deployment = DeploymentObject { replicas: asked.replicas, template: 0, sets: vec![set], stalls: false };
+        for (app, workload) in spec.apps.entries() {
+            let name = Name::new(&workload.name);
+            store.pods.add_workload(name, workload.grace);
+            let set = store.add_replica_set(ReplicaSetObject { app, template: 0, replicas: workload.replicas });
+            let deployment =
+                DeploymentObject { replicas: workload.replicas, template: 0, sets: vec![set], stalls: false };
             store.deployments.create(deployment, Revision(1));
             store.routes.create(RouteObject::default(), Revision(1));
             store.pods_by_app.push(Vec::new());
             let budgets = budgets_of[app].as_slice().into();
-            let stateful = asked.is_stateful();
-            let of_zone = asked.volume.filter(|volume| !volume.on_node);
-            let count = of_zone.map_or(0, |_| if stateful { asked.replicas } else { 1 });
+            let stateful = workload.is_stateful();
+            let of_zone = workload.volume.filter(|volume| !volume.on_node);
+            let count = of_zone.map_or(0, |_| if stateful { workload.replicas } else { 1 });
             let volumes = (0..count).map(|_| store.volumes.push(VolumeObject::default())).min();
             store.workload_infos.push(WorkloadInfo { stateful, first_volume: volumes, pdbs: budgets, pods_created: 0 });
         }
         for budget in &spec.budgets {
             store.pdbs.create(PdbObject::default(), Revision(1));
-            store.pdb_settings.push(PdbSettings { unhealthy_eviction_policy: budget.unhealthy });
+            store.unhealthy_eviction_policies.push(budget.unhealthy);
         }
         store
     }
@@ -199,10 +195,8 @@ impl Store {
     /// The newest ReplicaSet of a workload that its Deployment does not own, such as a canary.
     pub fn set_beside(&self, app: AppId) -> Option<SetId> {
         let own = &self.deployments.now(app).sets;
-        self.workload_revisions
-            .ids()
-            .rev()
-            .find(|set| self.workload_revisions.now(*set).app == app && !own.contains(set))
+        let sets = &self.workload_revisions;
+        sets.ids().rev().find(|set| sets.now(*set).app == app && !own.contains(set))
     }
     /// A leader-election lease and the revision that last changed its holder.
     pub fn lease(&self, component: Component) -> (LeaseObject, Revision) {

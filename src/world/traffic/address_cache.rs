@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 use super::backends::{Backends, ConnectResponse};
+use super::client::{Client, ClientLocation};
 use super::connect_outcomes::{ConnectOutcomes, ConnectionPath};
-use super::groups::{Client, ClientLocation};
 use crate::base::{Span, Time};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
@@ -92,7 +92,8 @@ impl AddressCaches {
                 backoff: INITIAL_DNS_BACKOFF,
             };
             cache.look_up_in_dns(spec, target);
-            // An initial client last queried DNS before the run, so periodic lookups start at a random offset.
+            // A client that exists at the start last queried DNS before the run, so its periodic lookups get a random
+            // offset.
             if ctx.now == Time::ZERO {
                 cache.earliest_lookup_at = match spec.refresh {
                     DnsCacheRefresh::OnDisconnect => Time::ZERO,
@@ -103,10 +104,9 @@ impl AddressCaches {
             }
             cache
         });
-        cache
-            .connected_by_pod
-            .iter_mut()
-            .for_each(|(pod, is_connected)| *is_connected = target.is_connected(*pod, *is_connected));
+        for (pod, is_connected) in &mut cache.connected_by_pod {
+            *is_connected = target.is_connected(*pod, *is_connected);
+        }
         cache.schedule_lookup_if_needed(spec, target);
         if cache.next_lookup_at.is_some_and(|due| due <= ctx.now) {
             cache.look_up_in_dns(spec, target);
@@ -160,14 +160,11 @@ impl CachedAddresses {
                 if target.backends.is_name_unresolvable(target.app) { LossCause::Dns } else { LossCause::NoEndpoint };
             return ConnectOutcomes::always_failing((None, loss));
         }
-        let mut picks = ConnectOutcomes::default();
+        let mut outcomes = ConnectOutcomes::default();
         for (pod, _) in self.connected_by_pod.iter().filter(is_used) {
-            picks.add_outcome_for_pod(
-                ConnectionPath { via: Some(target.node), pod: *pod },
-                1.0 / count as f64,
-                target.backends,
-            );
+            let path = ConnectionPath { via: Some(target.node), pod: *pod };
+            outcomes.add_outcome_for_pod(path, 1.0 / count as f64, target.backends);
         }
-        picks
+        outcomes
     }
 }

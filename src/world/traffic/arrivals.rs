@@ -12,7 +12,7 @@ pub(super) struct ArrivalProcess {
     rate_since: Time,
     /// Offset of the first evenly spaced request from `rate_since`.
     first_arrival_offset: Span,
-    /// Number of request rate changes so far. Keys the random sample for `first_arrival_offset`.
+    /// Number of request rate changes so far. Seeds the random `first_arrival_offset` of the next rate.
     rate_changes: u64,
 }
 
@@ -65,12 +65,8 @@ impl ArrivalProcess {
             }
             Arrivals::Constant => {
                 let scaled = u128::from(requests_sent) * 1_000_000_000 * 1_000_000 / u128::from(self.rate.micros());
-                Some(
-                    (self.rate_since
-                        + self.first_arrival_offset
-                        + Span::nanos(u64::try_from(scaled).unwrap_or(u64::MAX)))
-                    .max(now),
-                )
+                let since_first = Span::nanos(u64::try_from(scaled).unwrap_or(u64::MAX));
+                Some((self.rate_since + self.first_arrival_offset + since_first).max(now))
             }
         }
     }

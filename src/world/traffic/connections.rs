@@ -8,6 +8,7 @@ use std::sync::Arc;
 use super::backends::{Backends, ConnectResponse};
 use super::busy_connections::BusyConnectionDistribution;
 use super::connect_outcomes::{ConnectOutcomes, ConnectionPath};
+use super::numeric::failures_before_success;
 use super::time_at_risk::LossRisk;
 use crate::engine::Draw;
 use crate::world::ids::PodId;
@@ -60,7 +61,7 @@ pub(super) enum CheckoutResult {
     WaitsForIdle(LossRisk),
 }
 
-/// The losses among requests that found their pooled connection missing or unhealthy.
+/// The requests lost because their pooled keep-alive connection was missing or broken.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ConnectionPoolLosses {
     /// Lost requests as `(cause, count, expected count)`.
@@ -74,6 +75,20 @@ pub(super) struct ConnectAttempts {
     pub(super) added_to_pool: u64,
     pub(super) not_added_to_pool: u64,
     pub(super) expected_total: f64,
+}
+
+impl ConnectionHealth {
+    pub(super) fn answers_next_request(self) -> bool {
+        matches!(self, ConnectionHealth::Live | ConnectionHealth::CloseAnnounced)
+    }
+    /// Why the connection's next request is lost, if it is. The client resends an idempotent request after a reset.
+    pub(super) fn loss_cause(self, idempotent: bool) -> Option<LossCause> {
+        match self {
+            ConnectionHealth::Live | ConnectionHealth::CloseAnnounced => None,
+            ConnectionHealth::Unresponsive => Some(LossCause::BlackHole),
+            ConnectionHealth::Reset => (!idempotent).then_some(LossCause::Reset),
+        }
+    }
 }
 
 impl OpenConnectionGroup {
@@ -91,15 +106,15 @@ impl OpenConnectionGroup {
 }
 
 impl ConnectionPool {
-    pub(super) fn new(size: u64) -> ConnectionPool {
-        ConnectionPool { size, open: Vec::new(), busy_distribution: None }
+    pub(super) fn open_count(&self) -> u64 {
+        self.open.iter().map(|open| open.count).sum()
     }
     pub(super) fn empty_slots(&self) -> u64 {
-        self.size.saturating_sub(self.open.iter().map(|open| open.count).sum())
+        self.size.saturating_sub(self.open_count())
     }
     pub(super) fn new_connection_fraction(&self) -> f64 {
         match &self.busy_distribution {
-            Some(busy) => 1.0 - busy.request_share_of_recent_connections(self.open.iter().map(|open| open.count).sum()),
+            Some(busy) => 1.0 - busy.request_share_of_recent_connections(self.open_count()),
             None if self.size > 0 => self.empty_slots() as f64 / self.size as f64,
             None => 1.0,
         }
@@ -128,7 +143,7 @@ impl ConnectionPool {
     pub(super) fn connection_count_to(&self, pod: PodId) -> u64 {
         self.open.iter().filter(|open| open.path.pod == pod && !open.is_half_open).map(|open| open.count).sum()
     }
-    /// Closes the connections to the pod. Those whose client cannot be notified stay in the pool, marked as orphaned.
+    /// Closes the connections to the pod. If the client cannot be notified, they stay in the pool as half-open.
     pub(super) fn close_connections_to(&mut self, pod: PodId, backends: &Backends) {
         for open in self.open.iter_mut().filter(|open| open.path.pod == pod) {
             open.is_half_open = true;
@@ -140,21 +155,17 @@ impl ConnectionPool {
     /// Whether every request finds a healthy connection that stays open, so that requests cannot change the pool.
     pub(super) fn is_full_and_healthy(&self, backends: &Backends) -> bool {
         let complete = match &self.busy_distribution {
-            Some(busy) => busy.new_connection_fraction(self.open.iter().map(|open| open.count).sum()) <= 0.0,
+            Some(busy) => busy.new_connection_fraction(self.open_count()) <= 0.0,
             None => self.empty_slots() == 0,
         };
         complete && self.open.iter().all(|open| open.health(backends) == ConnectionHealth::Live)
     }
     pub(super) fn has_broken_connection(&self, backends: &Backends) -> bool {
-        self.open
-            .iter()
-            .any(|open| matches!(open.health(backends), ConnectionHealth::Unresponsive | ConnectionHealth::Reset))
+        self.open.iter().any(|open| !open.health(backends).answers_next_request())
     }
     /// Whether any connection will still answer its next request.
     pub(super) fn has_live_connection(&self, backends: &Backends) -> bool {
-        self.open
-            .iter()
-            .any(|open| matches!(open.health(backends), ConnectionHealth::Live | ConnectionHealth::CloseAnnounced))
+        self.open.iter().any(|open| open.health(backends).answers_next_request())
     }
     /// Opens all of the pool's missing connections at once, to model connections that existed before the run.
     pub(super) fn open_initial_connections(
@@ -185,38 +196,38 @@ impl ConnectionPool {
             return self.send_requests_on_mru_pool(requests, connect_odds, backends, idempotent, &busy, draw);
         }
         let RequestCount { sent, expected: mean } = requests;
-        let mut used = ConnectionPoolLosses::default();
+        let mut losses = ConnectionPoolLosses::default();
         let mut tries = ConnectAttempts::default();
         let (mut left, mut slots) = (sent, self.size);
         let per_slot = if self.size == 0 { 0.0 } else { mean / self.size as f64 };
-        let fills = connect_odds.connection_stays_open_chance(backends);
+        let stays_open = connect_odds.connection_stays_open_chance(backends);
         let empty = self.empty_slots();
         let kinds: Vec<(Option<usize>, u64)> = (0..self.open.len())
             .filter(|i| self.open[*i].health(backends) != ConnectionHealth::Live)
             .map(|i| (Some(i), self.open[i].count))
             .chain([(None, empty)])
             .collect();
-        for (place, count) in kinds {
+        for (index, count) in kinds {
             let mut hits = if slots == 0 { 0 } else { draw.binomial(left, count as f64 / slots as f64) };
             left -= hits;
             slots -= count;
             for slot in 0..count {
                 let of_slot = draw.binomial(hits, 1.0 / (count - slot) as f64);
                 hits -= of_slot;
-                let rest = match place {
-                    Some(place) => self.use_unhealthy_connection(place, of_slot, idempotent, backends, &mut used),
+                let rest = match index {
+                    Some(index) => self.use_unhealthy_connection(index, of_slot, idempotent, backends, &mut losses),
                     None => of_slot,
                 };
-                tries.try_until_connected(rest, fills, draw);
+                tries.try_until_connected(rest, stays_open, draw);
             }
-            let slot = place.map(|place| (self.open[place].health(backends), self.open[place].path.pod));
-            add_expected_losses(slot, count as f64, per_slot, fills, idempotent, &mut tries, &mut used);
+            let slot = index.map(|index| (self.open[index].health(backends), self.open[index].path.pod));
+            add_expected_losses(slot, count as f64, per_slot, stays_open, idempotent, &mut tries, &mut losses);
         }
         self.open.retain(|open| open.count > 0);
-        assign_failure_causes(&tries, connect_odds, 1.0 - fills, draw, &mut used);
+        assign_failure_causes(&tries, connect_odds, 1.0 - stays_open, draw, &mut losses);
         self.open_connections(tries.added_to_pool, connect_odds, backends, draw);
-        used.expected_attempts = tries.expected_total;
-        used
+        losses.expected_attempts = tries.expected_total;
+        losses
     }
 
     /// Sends one request and returns its outcome and its probability of being lost. `others_hold_connections` says
@@ -248,33 +259,33 @@ impl ConnectionPool {
         }
         let chance = self.request_loss_probability(fails, backends, idempotent);
         let mut slot = draw.below(self.size);
-        for place in 0..self.open.len() {
-            let open = self.open[place];
+        for index in 0..self.open.len() {
+            let open = self.open[index];
             if slot >= open.count {
                 slot -= open.count;
                 continue;
             }
-            let met = match open.health(backends) {
+            let result = match open.health(backends) {
                 ConnectionHealth::Live => return (Ok(open.path), chance),
                 ConnectionHealth::CloseAnnounced => Some(Ok(open.path)),
                 ConnectionHealth::Unresponsive => Some(Err((Some(open.path.pod), LossCause::BlackHole))),
                 ConnectionHealth::Reset if idempotent => None,
                 ConnectionHealth::Reset => Some(Err((Some(open.path.pod), LossCause::Reset))),
             };
-            self.open[place].count -= 1;
+            self.open[index].count -= 1;
             self.open.retain(|open| open.count > 0);
-            if let Some(met) = met {
-                return (met, chance);
+            if let Some(result) = result {
+                return (result, chance);
             }
             break;
         }
-        let met = connect_odds.sample_outcome(draw.unit());
-        if let Ok(path) = met
+        let result = connect_odds.sample_outcome(draw.unit());
+        if let Ok(path) = result
             && !backends.is_announcing_shutdown(path.pod)
         {
             self.add_connections(path, 1);
         }
-        (met, chance)
+        (result, chance)
     }
     fn request_loss_probability(&self, connect_failure_chance: f64, backends: &Backends, idempotent: bool) -> f64 {
         let of = |open: &OpenConnectionGroup| {
@@ -301,21 +312,12 @@ impl ConnectionPool {
         if requests == 0 {
             return 0;
         }
-        let slot = self.open[connection_index].health(backends);
-        let pod = Some(self.open[connection_index].path.pod);
-        self.open[connection_index].count -= 1;
-        match slot {
-            ConnectionHealth::Live | ConnectionHealth::CloseAnnounced => requests - 1,
-            ConnectionHealth::Unresponsive => {
-                outcome.lost.push(((pod, LossCause::BlackHole), 1, 0.0));
-                requests - 1
-            }
-            ConnectionHealth::Reset if idempotent => requests,
-            ConnectionHealth::Reset => {
-                outcome.lost.push(((pod, LossCause::Reset), 1, 0.0));
-                requests - 1
-            }
-        }
+        let open = &mut self.open[connection_index];
+        let health = open.health(backends);
+        open.count -= 1;
+        outcome.lost.extend(health.loss_cause(idempotent).map(|loss| ((Some(open.path.pod), loss), 1, 0.0)));
+        let is_resent = health == ConnectionHealth::Reset && idempotent;
+        if is_resent { requests } else { requests - 1 }
     }
 
     /// Opens `new_connections` new connections, distributed randomly over pods according to the probabilities in
@@ -356,20 +358,14 @@ impl ConnectAttempts {
         if requests == 0 {
             return;
         }
-        let before = if success_probability >= 1.0 {
-            0
-        } else if success_probability <= 0.0 {
-            requests
-        } else {
-            ((libm::log(1.0 - draw.unit()) / libm::log1p(-success_probability)) as u64).min(requests)
-        };
+        let before = failures_before_success(success_probability, requests, || 1.0 - draw.unit());
         self.not_added_to_pool += before;
         self.added_to_pool += u64::from(before < requests);
     }
 }
 
-/// Adds the expected losses and connection attempts for `count` missing or unhealthy pooled connections that each get
-/// `requests_per_slot` requests on average.
+/// Adds to `outcome` and `attempts` the expected lost requests and reconnection attempts of `count` pooled connections.
+/// `slot` is their state and pod, or `None` if they are missing. Each gets `requests_per_slot` requests on average.
 fn add_expected_losses(
     slot: Option<(ConnectionHealth, PodId)>,
     count: f64,
@@ -407,8 +403,8 @@ fn add_expected_losses(
     }
 }
 
-/// Splits the connection attempts that added no connection to the pool among the causes of failure, at random. Attempts
-/// left over did not fail: a draining pod answered them and then closed the connection.
+/// Randomly assigns a cause of failure to each connection attempt that added no connection to the pool. `share` is the
+/// probability of such an attempt. Attempts that a draining pod answered and then closed get no cause.
 pub(super) fn assign_failure_causes(
     attempts: &ConnectAttempts,
     connect_odds: &ConnectOutcomes,

@@ -5,10 +5,11 @@
 use std::sync::Arc;
 
 use super::backends::Backends;
-use super::even_shares::TrafficSplit;
+use super::batches::sample_losses_by_cause;
 use super::groups::ClientGroup;
 use super::mode::RequestMode;
-use super::request_shares::RequestShare;
+use super::numeric::sum_adjacent_duplicates;
+use super::request_shares::{RequestShare, TrafficSplit};
 use super::service_time::ServiceTimes;
 use super::time_at_risk::LossRisk;
 use crate::base::Span;
@@ -30,13 +31,7 @@ fn add_server_errors(
     };
     loss_fractions.extend(shares.iter().filter_map(of));
     loss_fractions.sort_by_key(|(risk, _)| *risk);
-    loss_fractions.dedup_by(|later, first| {
-        let same = later.0 == first.0;
-        if same {
-            first.1 += later.1;
-        }
-        same
-    });
+    sum_adjacent_duplicates(&mut loss_fractions);
     loss_fractions.into()
 }
 
@@ -61,14 +56,14 @@ pub(super) fn replica_set_metrics<'g>(
     let (mut rate, mut errors, mut p99) = (0.0, 0.0, Span::ZERO);
     for group in groups.filter(|group| group.mode != RequestMode::Streams) {
         for share in group.current_request_shares().iter().filter(|share| backends.pods[share.pod].set == set) {
-            let (of, sort) =
+            let (pod_rate, profile) =
                 (share.fraction * group.arrival_process.rate.as_f64(), backends.serving_profile(share.pod));
             let warm = backends.pods[share.pod].is_at_full_speed();
-            rate += of;
-            errors += of * sort.error_fraction;
-            let time = ServiceTimes::new(&spec.apps[sort.app], warm, spec.groups[group.id].timeout)
+            rate += pod_rate;
+            errors += pod_rate * profile.error_fraction;
+            let time = ServiceTimes::new(&spec.apps[profile.app], warm, spec.groups[group.id].timeout)
                 .for_cpu_contention(backends.cpus_contended);
-            p99 = p99.max(time.slowed_by(sort.slowdown_factor).quantile(0.99));
+            p99 = p99.max(time.slowed_by(profile.slowdown_factor).quantile(0.99));
         }
     }
     (rate > 0.0).then(|| PodRequestMetrics { rate, errors: errors / rate, p99 })
@@ -120,15 +115,8 @@ impl ClientGroup {
         if self.downstream_losses.is_empty() {
             return Vec::new();
         }
-        let (mut left, mut share) = (count, 1.0);
-        let last = if self.shares.per_pod_request_shares().is_empty() { self.downstream_losses.len() } else { 0 };
-        let split = self.downstream_losses.iter().enumerate().map(|(place, (risk, part))| {
-            let all = place + 1 == last;
-            let count = if all { left } else { draw.binomial(left, (part / share).min(1.0)) };
-            (left, share) = (left - count, share - part);
-            (*risk, count, mean * part)
-        });
-        split.collect()
+        let all_fail = self.shares.per_pod_request_shares().is_empty();
+        sample_losses_by_cause(&self.downstream_losses, count, mean, all_fail, draw)
     }
 
     /// Samples which pod answers a request sent to `connected_pod` (which may be a proxy), or why the request fails.
@@ -141,15 +129,11 @@ impl ClientGroup {
         let pod = match &self.proxy_tier {
             None => connected_pod,
             Some(tier) => match tier.connect_outcomes_of(connected_pod) {
-                Some(picks) => picks.sample_outcome(draw.unit())?.pod,
+                Some(outcomes) => outcomes.sample_outcome(draw.unit())?.pod,
                 None => return Err((Some(connected_pod), LossCause::NoEndpoint)),
             },
         };
-        ClientGroup::sample_server_error(pod, backends, draw).map_or(Ok(pod), Err)
-    }
-
-    fn sample_server_error(pod: PodId, backends: &Backends, draw: &mut Draw) -> Option<LossRisk> {
         let errors = backends.error_response_fraction(pod);
-        (errors > 0.0 && draw.unit() < errors).then_some((Some(pod), LossCause::ServerError))
+        if errors > 0.0 && draw.unit() < errors { Err((Some(pod), LossCause::ServerError)) } else { Ok(pod) }
     }
 }

@@ -1,17 +1,17 @@
 //! An optimization for workloads with thousands of healthy pods, so that one pod's change need not touch the others.
 //!
-//! While every endpoint of a client group is healthy, each client sends an equal share to every pod. The group then
-//! stores only the period during which each pod was an endpoint (an `EndpointSet`), instead of a list of per-pod
-//! shares. It returns to explicit lists as soon as any request can fail.
-
-use std::collections::BTreeMap;
-use std::sync::Arc;
+//! While all endpoints are healthy, a client sends the same fraction of its requests to each. Its group then stores
+//! that one fraction and when each pod was an endpoint (`EndpointSet`), instead of a fraction for each pod. It goes
+//! back to per-pod fractions as soon as any request can fail.
 
 use super::backends::{Backends, ConnectResponse};
-use super::groups::{Client, ClientGroup, ClientLocation};
-use super::interval_outcomes::InFlightRequestBatch;
+use super::batches::InFlightRequestBatch;
+use super::client::{Client, ClientLocation};
+use super::endpoint_history::{EndpointPeriod, EndpointPeriods, EndpointSet};
+use super::groups::ClientGroup;
 use super::mode::RequestMode;
-use super::request_shares::RequestShare;
+use super::numeric::sum_adjacent_duplicates;
+use super::request_shares::{RequestShare, TrafficSplit};
 use super::routing_tables::{EndpointView, RoutingTables};
 use super::target_classes::LbEntryTarget;
 use crate::base::Time;
@@ -20,101 +20,9 @@ use crate::world::messages::effects::Ctx;
 use crate::world::spec::Connections;
 use crate::world::store::Revision;
 
-/// Minimum number of endpoints for storing one even request share instead of one per pod. Below it, a per-pod list is
-/// cheaper, mainly in memory.
+/// Minimum number of endpoints from which a client stores one request fraction for all pods instead of one for each.
+/// Below it, the per-pod list is cheaper, mainly in memory.
 const MIN_ENDPOINTS_FOR_EVEN_SPLIT: usize = 1000;
-
-/// How a client group's answered requests are distributed over pods.
-#[derive(Clone, Debug)]
-pub(super) enum TrafficSplit {
-    /// An explicit fraction of the requests for each pod.
-    PerPod(Arc<[RequestShare]>),
-    /// Equal shares: for each client, the fraction of the group's requests that it sends to each of its endpoints.
-    Even(Arc<[f64]>),
-}
-
-/// The healthy endpoints that one client chooses from evenly, with their recent history.
-#[derive(Clone, Debug, Default)]
-pub(super) struct EndpointSet {
-    /// Maps a pod and the time it became an endpoint to the time it was removed, or [`Time::NEVER`] if it is still
-    /// present.
-    periods: BTreeMap<(PodId, Time), Time>,
-    count: usize,
-}
-
-/// The time during which a pod was an endpoint. `until` is `Time::NEVER` if it still is one.
-#[derive(Clone, Copy, Debug)]
-struct EndpointPeriod {
-    from: Time,
-    until: Time,
-}
-
-impl EndpointPeriod {
-    fn contains(self, at: Time) -> bool {
-        self.from <= at && at < self.until
-    }
-    fn is_ongoing(self) -> bool {
-        self.until == Time::NEVER
-    }
-}
-
-/// For each client, the periods during which one pod was among its endpoints.
-pub(super) struct EndpointPeriods(Vec<Vec<EndpointPeriod>>);
-
-impl TrafficSplit {
-    /// Returns the explicit per-pod shares, or an empty slice for `TrafficSplit::Even`.
-    pub(super) fn per_pod_request_shares(&self) -> &[RequestShare] {
-        match self {
-            TrafficSplit::PerPod(shares) => shares,
-            TrafficSplit::Even(_) => &[],
-        }
-    }
-}
-
-impl EndpointSet {
-    fn from_pods(pods: impl Iterator<Item = PodId>, now: Time) -> EndpointSet {
-        let periods: BTreeMap<(PodId, Time), Time> = pods.map(|pod| ((pod, now), Time::NEVER)).collect();
-        EndpointSet { count: periods.len(), periods }
-    }
-    fn periods_of(&self, pod: PodId) -> impl DoubleEndedIterator<Item = EndpointPeriod> + '_ {
-        self.periods
-            .range((pod, Time::ZERO)..=(pod, Time::NEVER))
-            .map(|((_, from), until)| EndpointPeriod { from: *from, until: *until })
-    }
-    fn contains(&self, pod: PodId) -> bool {
-        self.periods_of(pod).next_back().is_some_and(EndpointPeriod::is_ongoing)
-    }
-    fn insert(&mut self, pod: PodId, now: Time) {
-        if !self.contains(pod) {
-            self.periods.insert((pod, now), Time::NEVER);
-            self.count += 1;
-        }
-    }
-    fn remove(&mut self, pod: PodId, now: Time) {
-        let last = self.periods.range_mut((pod, Time::ZERO)..=(pod, Time::NEVER)).next_back();
-        if let Some((_, until)) = last.filter(|(_, until)| **until == Time::NEVER) {
-            *until = now;
-            self.count -= 1;
-        }
-    }
-    /// Forgets when the pod was an endpoint before `now`. Call this when no earlier request to it is in flight.
-    fn clear_history_of(&mut self, pod: PodId, now: Time) {
-        let there = self.contains(pod);
-        let periods: Vec<Time> = self.periods_of(pod).map(|period| period.from).collect();
-        for from in periods {
-            self.periods.remove(&(pod, from));
-        }
-        if there {
-            self.periods.insert((pod, now), Time::NEVER);
-        }
-    }
-    /// Forgets endpoints that were removed by `before`. Does nothing until removed endpoints outnumber current ones.
-    fn prune_history(&mut self, before: Time) {
-        if self.periods.len() > 2 * self.count {
-            self.periods.retain(|_, until| *until > before);
-        }
-    }
-}
 
 impl InFlightRequestBatch {
     /// Returns the fraction of this interval's requests that went to or through the pod.
@@ -133,35 +41,27 @@ impl InFlightRequestBatch {
 }
 
 /// Whether the client has at least `MIN_ENDPOINTS_FOR_EVEN_SPLIT` endpoints, all healthy and evenly weighted.
-fn has_many_equal_weight_endpoints(client: &Client, app: AppId, views: &RoutingTables) -> bool {
+fn has_many_equal_weight_endpoints(client: &Client, app: AppId, routing: &RoutingTables) -> bool {
     let ClientLocation::Node(node) = client.location else { return false };
     client.connect_outcomes.successes.len() >= MIN_ENDPOINTS_FOR_EVEN_SPLIT
         && client.connect_outcomes.failures.is_empty()
         && client.stale_conntrack.is_empty()
-        && views.node_endpoint_view(node, app).is_some_and(EndpointView::spreads_connections_evenly)
+        && routing.node_endpoint_view(node, app).is_some_and(EndpointView::spreads_connections_evenly)
 }
 
-/// Expands each client's equal per-endpoint fraction of requests into an explicit per-pod list. `includes_period`
-/// selects pods by the period during which they were endpoints.
+/// Lists each pod with its fraction of a group's requests, given the one fraction that each client sends to each of its
+/// endpoints. A pod is listed if `includes_period` accepts the period during which it was an endpoint.
 fn expand_even_traffic_split(
     per_endpoint_fractions: &[f64],
     endpoint_sets: &[EndpointSet],
     includes_period: impl Fn(EndpointPeriod) -> bool,
 ) -> Vec<RequestShare> {
-    let of = |(part, endpoint_set): (&f64, &EndpointSet)| {
-        let there = endpoint_set
-            .periods
-            .iter()
-            .filter(|((_, from), until)| includes_period(EndpointPeriod { from: *from, until: **until }));
-        there.map(|((pod, _), _)| (*pod, *part)).collect::<Vec<_>>()
-    };
-    let mut all: Vec<(PodId, f64)> = per_endpoint_fractions.iter().zip(endpoint_sets).flat_map(of).collect();
+    let mut all: Vec<(PodId, f64)> = Vec::new();
+    for (fraction, endpoint_set) in per_endpoint_fractions.iter().zip(endpoint_sets) {
+        all.extend(endpoint_set.pods_where(&includes_period).map(|pod| (pod, *fraction)));
+    }
     all.sort_by_key(|(pod, _)| *pod);
-    all.dedup_by(|later, first| {
-        let same = later.0 == first.0;
-        first.1 += if same { later.1 } else { 0.0 };
-        same
-    });
+    sum_adjacent_duplicates(&mut all);
     all.into_iter()
         .map(|(pod, part)| RequestShare { via: LbEntryTarget::Direct, proxy_pod: None, pod, fraction: part })
         .collect()
@@ -170,11 +70,9 @@ fn expand_even_traffic_split(
 impl ClientGroup {
     /// Saves work by storing one request fraction per client instead of one per pod. Does so only if every client
     /// spreads its requests evenly over many healthy endpoints.
-    pub(super) fn try_use_even_traffic_split(&mut self, views: &RoutingTables, backends: &Backends, ctx: &Ctx<'_>) {
-        let are_crowds =
-            |clients: &[Client]| clients.iter().all(|client| has_many_equal_weight_endpoints(client, self.app, views));
-        let may = !self.clients.is_empty()
-            && are_crowds(&self.clients)
+    pub(super) fn try_use_even_traffic_split(&mut self, routing: &RoutingTables, backends: &Backends, ctx: &Ctx<'_>) {
+        let is_possible = !self.clients.is_empty()
+            && self.clients.iter().all(|client| has_many_equal_weight_endpoints(client, self.app, routing))
             && self.proxy_tier.is_none()
             && self.addressing.is_none()
             && self.mode == RequestMode::Aggregated
@@ -182,7 +80,7 @@ impl ClientGroup {
             && !backends.dns_down
             && !backends.may_return_errors
             && !backends.forces_per_pod_shares;
-        if may {
+        if is_possible {
             let pods = |client: &Client| {
                 EndpointSet::from_pods(client.connect_outcomes.successes.iter().map(|(path, _)| path.pod), ctx.now)
             };
@@ -198,23 +96,23 @@ impl ClientGroup {
         );
     }
 
-    /// Applies a node's kube-proxy sync to a group whose clients spread requests evenly over all endpoints. Returns
-    /// `false` if the group is not tracked that way or no longer can be, in which case the caller must refresh it.
+    /// Applies a node's kube-proxy sync incrementally, if the optimization for thousands of healthy pods is in use.
+    /// Returns `false` if it is not, or must end. The caller must then recompute the group's connection outcomes.
     pub(super) fn apply_proxy_sync_to_even_split(
         &mut self,
         node: NodeId,
         from: Revision,
         to: Revision,
-        views: &RoutingTables,
+        routing: &RoutingTables,
         backends: &Backends,
         ctx: &Ctx<'_>,
     ) -> bool {
         if self.endpoint_sets.is_empty() {
             return false;
         }
-        let (Ok(place), app) = (self.find_client(ClientLocation::Node(node)), self.app) else { return false };
-        let Some(endpoint_set) = self.endpoint_sets.get_mut(place) else { return false };
-        let Some(view) = views.node_endpoint_view(node, app).filter(|view| view.spreads_connections_evenly()) else {
+        let (Ok(index), app) = (self.find_client(ClientLocation::Node(node)), self.app) else { return false };
+        let Some(endpoint_set) = self.endpoint_sets.get_mut(index) else { return false };
+        let Some(view) = routing.node_endpoint_view(node, app).filter(|view| view.spreads_connections_evenly()) else {
             return false;
         };
         for pod in ctx.store.endpoints_touched(from, to).filter(|pod| ctx.store.pods().app(*pod) == app) {
@@ -226,15 +124,14 @@ impl ClientGroup {
                 return false;
             }
         }
-        let goes_on = endpoint_set.count >= MIN_ENDPOINTS_FOR_EVEN_SPLIT;
-        if goes_on {
+        let has_enough = endpoint_set.count >= MIN_ENDPOINTS_FOR_EVEN_SPLIT;
+        if has_enough {
             self.recompute_even_traffic_split();
         }
-        goes_on
+        has_enough
     }
 
-    /// Whether the clients can keep using one equal request fraction for all endpoints after `pod` has changed. `false`
-    /// if they do not use one now.
+    /// Whether the optimization for thousands of healthy pods is in use and remains valid after `pod` has changed.
     pub(super) fn even_traffic_split_stays_valid(&self, pod: PodId, backends: &Backends) -> bool {
         let serves = |(client, endpoint_set): (&Client, &EndpointSet)| {
             !endpoint_set.contains(pod)
@@ -243,8 +140,8 @@ impl ClientGroup {
         !self.endpoint_sets.is_empty() && self.clients.iter().zip(&self.endpoint_sets).all(serves)
     }
 
-    /// Switches from one equal fraction of requests per endpoint back to explicit per-pod lists. Returns whether the
-    /// group was using equal fractions.
+    /// Ends the optimization for thousands of healthy pods, and stores a request fraction for each pod again. Returns
+    /// whether the optimization was in use.
     pub(super) fn use_per_pod_traffic_split(&mut self) -> bool {
         if self.endpoint_sets.is_empty() {
             return false;
@@ -253,10 +150,9 @@ impl ClientGroup {
         let endpoint_sets = std::mem::take(&mut self.endpoint_sets);
         for past in &mut self.in_flight_intervals {
             if let TrafficSplit::Even(parts) = &past.shares {
-                let at = past.requests.from;
-                past.shares = TrafficSplit::PerPod(
-                    expand_even_traffic_split(parts, &endpoint_sets, |period| period.contains(at)).into(),
-                );
+                let shares =
+                    expand_even_traffic_split(parts, &endpoint_sets, |period| period.contains(past.requests.from));
+                past.shares = TrafficSplit::PerPod(shares.into());
             }
         }
         true
@@ -273,16 +169,10 @@ impl ClientGroup {
     }
 
     pub(super) fn first_serving_pod(&self) -> Option<PodId> {
-        let there = |endpoint_set: &EndpointSet| {
-            let first = endpoint_set
-                .periods
-                .iter()
-                .find(|((_, from), until)| EndpointPeriod { from: *from, until: **until }.is_ongoing());
-            first.map(|((pod, _), _)| *pod)
-        };
+        let first_pod = |endpoints: &EndpointSet| endpoints.pods_where(EndpointPeriod::is_ongoing).next();
         match &self.shares {
             TrafficSplit::PerPod(shares) => shares.first().map(|share| share.pod),
-            TrafficSplit::Even(_) => self.endpoint_sets.iter().filter_map(there).min(),
+            TrafficSplit::Even(_) => self.endpoint_sets.iter().filter_map(first_pod).min(),
         }
     }
 
@@ -311,19 +201,12 @@ impl ClientGroup {
         EndpointPeriods(self.endpoint_sets.iter().map(|endpoint_set| endpoint_set.periods_of(pod).collect()).collect())
     }
 
-    /// Returns the pods that may have in-flight requests, for a group that is tracked as spreading requests evenly over
-    /// all endpoints.
+    /// Returns the pods that may have requests in flight, while the optimization for thousands of healthy pods is in
+    /// use.
     pub(super) fn pods_in_even_traffic_split(&self) -> impl Iterator<Item = PodId> + '_ {
-        let asked =
+        let has_requests =
             |period: EndpointPeriod| self.in_flight_intervals.iter().any(|past| period.contains(past.requests.from));
-        let of = move |endpoint_set: &'_ EndpointSet| {
-            let periods = endpoint_set
-                .periods
-                .iter()
-                .filter(|((_, from), until)| asked(EndpointPeriod { from: *from, until: **until }));
-            periods.map(|((pod, _), _)| *pod).collect::<Vec<PodId>>()
-        };
-        self.endpoint_sets.iter().flat_map(of)
+        self.endpoint_sets.iter().flat_map(move |endpoint_set| endpoint_set.pods_where(has_requests))
     }
 
     /// Removes the pod from the record of recently sent requests, because none of its requests is still in flight.

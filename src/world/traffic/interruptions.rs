@@ -1,115 +1,34 @@
-//! Interrupts in-flight requests that were already counted as answered.
+//! Fails or resends the requests that are in flight when a pod or connection fails.
 //!
-//! Requests are counted per time interval, by send time. When a pod or connection fails, the service time distribution
-//! determines how many of each recent interval's requests are still in flight. The intervals are not counted again.
+//! A request is first counted as answered as soon as it is sent. On a failure, the service time distribution gives the
+//! number of recently sent requests that are still in flight, and the totals are corrected for them.
 
 use super::backends::Backends;
-use super::even_shares::TrafficSplit;
-use super::groups::{ClientGroup, ClientLocation};
-use super::interval_outcomes::{InFlightRequestBatch, RequestBatch};
+use super::batches::{InFlightRequestBatch, RequestBatch};
+use super::client::ClientLocation;
+use super::groups::ClientGroup;
+use super::in_flight_outcome::{InFlightOutcome, Interruption, RequestStage, in_flight_outcome};
 use super::ledger::{Latency, RequestTotals};
 use super::load_balancers::LbTargetRequestFilter;
 use super::mode::RequestMode;
+use super::request_shares::TrafficSplit;
 use super::service_time::{ServiceTime, ServiceTimes};
-use super::time_at_risk::LossRisk;
 use crate::base::{Span, Time};
-use crate::engine::Draw;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::fact::{Fact, LossCause};
 use crate::world::purpose::Purpose;
-use crate::world::spec::{ClientPlacement, Connections};
+use crate::world::spec::ClientPlacement;
 use crate::world::tables::targets::LbTarget;
 
-/// What a pod's shutdown step or failure does to its connections.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Interruption {
-    /// The process has exited, so all connections are reset.
-    ResetConnections,
-    /// The process keeps serving but tells clients to reconnect elsewhere: streams immediately, others in their next
-    /// response.
-    AnnounceClose,
-    /// The process stops accepting connections, closes idle ones and finishes in-flight requests.
-    CloseListener,
-    /// The process stops accepting connections, after all keep-alive clients have been told to reconnect.
-    CloseAnnounced,
-    /// The pod becomes unreachable, and its packets are dropped.
-    BlackHole,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum RequestStage {
-    /// The request is in transit to the pod: it was sent less than one network delay ago.
-    InTransit,
-    Processing,
-    /// The request waits in the listen backlog because shared CPUs are contended. The `Span` is the wait for `accept`,
-    /// so the request arrived less than that long ago.
-    ListenBacklog(Span),
-}
-
-/// A stage of a request's progress, such as in transit or being processed, by which in-flight requests are selected.
+/// Selects the in-flight requests that a failure affects, and says how long they stay in flight.
 #[derive(Clone, Copy)]
-struct RequestProgress {
-    stage: RequestStage,
+struct InFlightSelection<'a> {
+    /// Returns which fraction of a batch's requests is affected.
+    affected_fraction: &'a dyn Fn(&InFlightRequestBatch) -> f64,
     /// The time that a request takes to reach the pod.
-    network_delay: Span,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum InFlightOutcome {
-    Unaffected,
-    /// The client library transparently resends the request on a new connection.
-    Resent,
-    Lost(LossCause),
-}
-
-/// Returns what `interruption` does to in-flight requests that have reached `stage`. Closing a connection with a
-/// request in transit is the idle-close race, after which only idempotent requests are resent (Go `net/http` Transport
-/// `shouldRetryRequest`, RFC 9110 section 9.2.2).
-pub(super) fn in_flight_outcome(
-    interruption: Interruption,
-    stage: RequestStage,
-    connections: Connections,
-    idempotent: bool,
-) -> InFlightOutcome {
-    let kept = match connections {
-        Connections::New => false,
-        Connections::KeptAlive { .. } | Connections::LastUsed | Connections::Stream { .. } => true,
-    };
-    match (interruption, stage) {
-        (
-            Interruption::BlackHole,
-            RequestStage::InTransit | RequestStage::Processing | RequestStage::ListenBacklog(_),
-        ) => InFlightOutcome::Lost(LossCause::BlackHole),
-        (Interruption::ResetConnections, RequestStage::Processing | RequestStage::ListenBacklog(_)) => {
-            InFlightOutcome::Lost(LossCause::Reset)
-        }
-        (
-            Interruption::AnnounceClose,
-            RequestStage::InTransit | RequestStage::Processing | RequestStage::ListenBacklog(_),
-        ) => InFlightOutcome::Unaffected,
-        // Closing a listening socket resets connections that it has not yet accepted: tcp(7), listen(2).
-        (Interruption::CloseListener | Interruption::CloseAnnounced, RequestStage::ListenBacklog(_)) if !kept => {
-            InFlightOutcome::Lost(LossCause::Reset)
-        }
-        (Interruption::CloseListener | Interruption::CloseAnnounced, RequestStage::ListenBacklog(_)) => {
-            InFlightOutcome::Unaffected
-        }
-        (Interruption::CloseListener | Interruption::CloseAnnounced, RequestStage::Processing) => {
-            InFlightOutcome::Unaffected
-        }
-        (
-            Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAnnounced,
-            RequestStage::InTransit,
-        ) if !kept => InFlightOutcome::Lost(LossCause::Refused),
-        (Interruption::CloseAnnounced, RequestStage::InTransit) => InFlightOutcome::Unaffected,
-        (Interruption::ResetConnections | Interruption::CloseListener, RequestStage::InTransit) if idempotent => {
-            InFlightOutcome::Resent
-        }
-        (Interruption::ResetConnections | Interruption::CloseListener, RequestStage::InTransit) => {
-            InFlightOutcome::Lost(LossCause::Reset)
-        }
-    }
+    delay: Span,
+    service_times: ServiceTimes,
 }
 
 impl ClientGroup {
@@ -129,39 +48,32 @@ impl ClientGroup {
         if self.resends_requests_to_another_pod(backends, ctx) {
             return;
         }
-        let at_end = self.proxy_tier.is_some() && backends.workload_of(pod) == self.backend_workload();
-        let (time, delay) = self.service_times_and_delay(pod, backends, ctx);
+        let is_behind_proxy = self.proxy_tier.is_some() && backends.workload_of(pod) == self.backend_workload();
+        let (service_times, delay) = self.service_times_and_delay(pod, backends, ctx);
         let periods = self.endpoint_periods_of(pod);
-        let part = move |past: &InFlightRequestBatch| past.request_fraction_at_pod(pod, &periods);
+        let fraction = move |past: &InFlightRequestBatch| past.request_fraction_at_pod(pod, &periods);
+        let selection = InFlightSelection { affected_fraction: &fraction, delay, service_times };
         let closes = matches!(interruption, Interruption::CloseListener | Interruption::CloseAnnounced);
         let backlog = RequestStage::ListenBacklog(self.accept_backlog_delay(ctx));
         for stage in [RequestStage::InTransit, RequestStage::Processing].into_iter().chain(closes.then_some(backlog)) {
             let spec = &ctx.spec.groups[self.id];
             let outcome = match &self.proxy_tier {
-                Some(tier) if at_end => tier.outcome_of_backend_failure(interruption, stage, spec.idempotent),
+                Some(tier) if is_behind_proxy => tier.outcome_of_backend_failure(interruption, stage, spec.idempotent),
                 Some(_) | None => in_flight_outcome(interruption, stage, spec.connections, spec.idempotent),
             };
-            let outcome = if stage == RequestStage::InTransit && !at_end {
+            let outcome = if stage == RequestStage::InTransit && !is_behind_proxy {
                 self.outcome_after_balancer_retry(outcome, ctx)
             } else {
                 outcome
             };
-            self.apply_in_flight_outcome(
-                Some(pod),
-                outcome,
-                RequestProgress { stage, network_delay: delay },
-                time,
-                &part,
-                ledger,
-                ctx,
-            );
+            self.apply_in_flight_outcome(Some(pod), outcome, stage, selection, ledger, ctx);
         }
         self.interrupt_single_requests_to(pod, interruption, ledger, ctx);
         if matches!(interruption, Interruption::ResetConnections | Interruption::BlackHole) {
             // Forget the pod's recent requests: none is in flight now, and a later failure must not count them.
             self.remove_pod_from_request_history(pod, ctx.now);
         }
-        if !at_end && !matches!(interruption, Interruption::BlackHole | Interruption::AnnounceClose) {
+        if !is_behind_proxy && !matches!(interruption, Interruption::BlackHole | Interruption::AnnounceClose) {
             self.clients.iter_mut().for_each(|client| client.pool.close_connections_to(pod, backends));
         }
     }
@@ -204,36 +116,25 @@ impl ClientGroup {
         if matches!(target, LbTarget::Node(_)) && ctx.spec.groups[self.id].place != ClientPlacement::Outside {
             return;
         }
-        let through = LbTargetRequestFilter::new(target, self.app, backends, ctx.now);
-        // Search only the per-pod request lists: traffic through a load balancer never uses `TrafficSplit::Even`.
+        let filter = LbTargetRequestFilter::new(target, self.app, backends, ctx.now);
         let before = self
             .in_flight_intervals
             .iter()
-            .flat_map(|past| through.request_shares_via_target(&past.shares, past.requests.from));
+            .flat_map(|past| filter.request_shares_via_target(&past.shares, past.requests.from));
         let Some(pod) =
-            through.request_shares_via_target(&self.shares, ctx.now).chain(before).next().map(|share| share.pod)
+            filter.request_shares_via_target(&self.shares, ctx.now).chain(before).next().map(|share| share.pod)
         else {
             return;
         };
-        let time = self.end_to_end_times(pod, backends, ctx);
-        let part = |past: &InFlightRequestBatch| through.request_fraction_via_target(past);
+        let fraction = |past: &InFlightRequestBatch| filter.request_fraction_via_target(past);
+        let selection = self.select_in_flight(pod, &fraction, backends, ctx);
         let spec = &ctx.spec.groups[self.id];
-        let of = |stage| in_flight_outcome(interruption, stage, spec.connections, spec.idempotent);
-        for (stage, outcome) in [
-            (RequestStage::InTransit, self.outcome_after_balancer_retry(of(RequestStage::InTransit), ctx)),
-            (RequestStage::Processing, of(RequestStage::Processing)),
-        ] {
-            self.apply_in_flight_outcome(
-                None,
-                outcome,
-                RequestProgress { stage, network_delay: ClientGroup::network_delay(ctx) },
-                time,
-                &part,
-                ledger,
-                ctx,
-            );
-        }
-        self.in_flight_intervals.iter_mut().for_each(|past| through.remove_target_requests_from(past));
+        let outcome_at = |stage| in_flight_outcome(interruption, stage, spec.connections, spec.idempotent);
+        let in_transit = self.outcome_after_balancer_retry(outcome_at(RequestStage::InTransit), ctx);
+        let processing = outcome_at(RequestStage::Processing);
+        self.apply_in_flight_outcome(None, in_transit, RequestStage::InTransit, selection, ledger, ctx);
+        self.apply_in_flight_outcome(None, processing, RequestStage::Processing, selection, ledger, ctx);
+        self.in_flight_intervals.iter_mut().for_each(|past| filter.remove_target_requests_from(past));
     }
 
     /// Fails the in-flight requests of clients on a node that has lost its network link.
@@ -248,18 +149,12 @@ impl ClientGroup {
         if on_node == 0 || self.mode == RequestMode::Streams {
             return;
         }
-        let Some(time) = self.first_serving_pod().map(|pod| self.end_to_end_times(pod, backends, ctx)) else { return };
+        let Some(pod) = self.first_serving_pod() else { return };
         let part = move |past: &InFlightRequestBatch| (on_node as f64 / past.client_count as f64).min(1.0);
+        let (selection, lost) =
+            (self.select_in_flight(pod, &part, backends, ctx), InFlightOutcome::Lost(LossCause::BlackHole));
         for stage in [RequestStage::InTransit, RequestStage::Processing] {
-            self.apply_in_flight_outcome(
-                None,
-                InFlightOutcome::Lost(LossCause::BlackHole),
-                RequestProgress { stage, network_delay: ClientGroup::network_delay(ctx) },
-                time,
-                &part,
-                ledger,
-                ctx,
-            );
+            self.apply_in_flight_outcome(None, lost, stage, selection, ledger, ctx);
         }
         self.fail_single_requests_from(node, ledger, ctx);
     }
@@ -272,15 +167,11 @@ impl ClientGroup {
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
-        let Some(time) = self.first_serving_pod().map(|pod| self.end_to_end_times(pod, backends, ctx)) else { return };
+        let Some(pod) = self.first_serving_pod() else { return };
         let part = |past: &InFlightRequestBatch| (1.0 / past.client_count as f64).min(1.0);
-        for stage in [RequestStage::InTransit, RequestStage::Processing] {
-            let progress = RequestProgress { stage, network_delay: ClientGroup::network_delay(ctx) };
-            let gone: u64 =
-                self.take_in_flight_requests(progress, time, &part, ctx).iter().map(|flow| flow.count).sum();
-            ledger.ok -= gone;
-            ledger.abandoned += gone;
-        }
+        let interrupted = self.take_in_flight_count(self.select_in_flight(pod, &part, backends, ctx), ctx);
+        ledger.ok -= interrupted;
+        ledger.abandoned += interrupted;
         let gone = self.single_requests.drop_requests_of_client(location);
         ledger.in_flight -= gone;
         ledger.abandoned += gone;
@@ -301,7 +192,6 @@ impl ClientGroup {
         pods.sort_unstable();
         pods.dedup();
         for pod in pods {
-            let time = self.end_to_end_times(pod, backends, ctx);
             let periods = self.endpoint_periods_of(pod);
             let part = move |past: &InFlightRequestBatch| match &past.shares {
                 TrafficSplit::PerPod(shares) => {
@@ -309,13 +199,9 @@ impl ClientGroup {
                 }
                 TrafficSplit::Even(_) => past.request_fraction_at_pod(pod, &periods),
             };
-            for stage in [RequestStage::InTransit, RequestStage::Processing] {
-                let progress = RequestProgress { stage, network_delay: ClientGroup::network_delay(ctx) };
-                let open: u64 =
-                    self.take_in_flight_requests(progress, time, &part, ctx).iter().map(|flow| flow.count).sum();
-                ledger.ok -= open;
-                ledger.in_flight += open;
-            }
+            let in_flight = self.take_in_flight_count(self.select_in_flight(pod, &part, backends, ctx), ctx);
+            ledger.ok -= in_flight;
+            ledger.in_flight += in_flight;
         }
         self.in_flight_intervals.clear();
     }
@@ -336,102 +222,85 @@ impl ClientGroup {
         }
     }
 
-    /// Applies `outcome` (lost, resent or unaffected) to requests at the stage `position`, such as in transit.
-    /// `affected_fraction` returns which fraction of a past time interval's requests is affected.
-    #[allow(clippy::too_many_arguments)]
+    /// Selects in-flight requests that take as long as those to `pod`.
+    fn select_in_flight<'a>(
+        &self,
+        pod: PodId,
+        affected_fraction: &'a dyn Fn(&InFlightRequestBatch) -> f64,
+        backends: &Backends,
+        ctx: &Ctx<'_>,
+    ) -> InFlightSelection<'a> {
+        let service_times = self.end_to_end_times(pod, backends, ctx);
+        InFlightSelection { affected_fraction, delay: ClientGroup::network_delay(ctx), service_times }
+    }
+
+    /// Removes the selected requests that are in transit or being processed, and returns their number.
+    fn take_in_flight_count(&mut self, selection: InFlightSelection<'_>, ctx: &Ctx<'_>) -> u64 {
+        let stages = [RequestStage::InTransit, RequestStage::Processing].into_iter();
+        stages.flat_map(|stage| self.take_in_flight_requests(stage, selection, ctx)).map(|batch| batch.count).sum()
+    }
+
+    /// Resends or fails the selected in-flight requests that are at `stage`, as `outcome` says.
     fn apply_in_flight_outcome(
         &mut self,
         pod: Option<PodId>,
         outcome: InFlightOutcome,
-        position: RequestProgress,
-        service_times: ServiceTimes,
-        affected_fraction: &dyn Fn(&InFlightRequestBatch) -> f64,
+        stage: RequestStage,
+        selection: InFlightSelection<'_>,
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
         if outcome == InFlightOutcome::Unaffected {
             return;
         }
-        let RequestProgress { stage, network_delay: delay } = position;
-        let flows = self.take_in_flight_requests(position, service_times, affected_fraction, ctx);
-        let began = flows.iter().map(|flow| flow.from).min();
-        let busy = flows.iter().any(|flow| flow.is_cpu_contended);
-        for flow in flows {
-            ledger.ok -= flow.count;
-            match outcome {
-                InFlightOutcome::Unaffected => ledger.ok += flow.count,
-                InFlightOutcome::Resent => {
-                    ledger.in_flight += flow.count;
-                    self.retries.push(RequestBatch { from: ctx.now, to: ctx.now, is_resend: true, ..flow });
-                }
-                InFlightOutcome::Lost(loss) => {
-                    let since = match stage {
-                        RequestStage::InTransit => delay,
-                        RequestStage::ListenBacklog(waits) => delay + waits,
-                        RequestStage::Processing => {
-                            service_times.for_cpu_contention(flow.is_cpu_contended).max_time_in_flight() + delay
-                        }
-                    };
-                    let from = flow.from.max(ctx.now - since);
-                    self.retry_or_count_as_lost(
-                        (pod, loss),
-                        RequestBatch { from, ..flow }.resent_now_if_retries_left(ctx.now),
-                        ledger,
-                        ctx,
-                    );
-                }
-            }
-        }
-        if let (InFlightOutcome::Lost(loss), Some(began)) = (outcome, began) {
-            self.record_time_at_risk((pod, loss), began, position, service_times.for_cpu_contention(busy), ctx);
-        }
-    }
-
-    /// Records the past period in which a request could have been sent and then lost to this interruption.
-    fn record_time_at_risk(
-        &mut self,
-        risk: LossRisk,
-        earliest_send_time: Time,
-        position: RequestProgress,
-        service_time: ServiceTime,
-        ctx: &mut Ctx<'_>,
-    ) {
-        let RequestProgress { stage, network_delay: delay } = position;
-        let reach = match stage {
-            RequestStage::InTransit => delay,
-            RequestStage::ListenBacklog(waits) => delay + waits,
-            RequestStage::Processing => delay + service_time.median(),
+        let (now, batches) = (ctx.now, self.take_in_flight_requests(stage, selection, ctx));
+        let count: u64 = batches.iter().map(|batch| batch.count).sum();
+        ledger.ok -= count;
+        let InFlightOutcome::Lost(loss) = outcome else {
+            ledger.in_flight += count;
+            let resent = |batch| RequestBatch { from: now, to: now, is_resend: true, ..batch };
+            return self.retries.extend(batches.into_iter().map(resent));
         };
-        let from = earliest_send_time.max(ctx.now - reach);
-        if from < ctx.now {
-            self.time_at_risk.add_period_at_risk(from, ctx.now);
-            let (pod, loss) = risk;
-            ctx.note(Fact::Exposed { group: self.id, pod, loss, lasting: ctx.now.since(from) });
+        let InFlightSelection { delay, service_times, .. } = selection;
+        let age_at_stage = |processing_time: Span| match stage {
+            RequestStage::InTransit => delay,
+            RequestStage::ListenBacklog(wait) => delay + wait,
+            RequestStage::Processing => delay + processing_time,
+        };
+        for &batch in &batches {
+            let longest = service_times.for_cpu_contention(batch.is_cpu_contended).max_time_in_flight();
+            // Retries are timed from now, when the client notices the failure. Lost requests keep their send time.
+            let failed = match batch.retries_left {
+                0 => RequestBatch { from: batch.from.max(now - age_at_stage(longest)), ..batch },
+                _ => RequestBatch { from: now, to: now, ..batch },
+            };
+            self.retry_or_count_as_lost((pod, loss), failed, ledger, ctx);
+        }
+        // Record the past period in which a request could have been sent and then lost to this interruption.
+        let Some(earliest_send_time) = batches.iter().map(|batch| batch.from).min() else { return };
+        let median = service_times.for_cpu_contention(batches.iter().any(|batch| batch.is_cpu_contended)).median();
+        let from = earliest_send_time.max(now - age_at_stage(median));
+        if from < now {
+            self.time_at_risk.add_period_at_risk(from, now);
+            ctx.note(Fact::Exposed { group: self.id, pod, loss, lasting: now.since(from) });
         }
     }
 
-    /// Removes and returns the in-flight requests that are at the stage `position`, such as in transit.
-    /// `affected_fraction` returns which fraction of a past time interval's requests is affected.
+    /// Removes and returns the selected in-flight requests that are at `stage`.
     fn take_in_flight_requests(
         &mut self,
-        position: RequestProgress,
-        service_times: ServiceTimes,
-        affected_fraction: &dyn Fn(&InFlightRequestBatch) -> f64,
+        stage: RequestStage,
+        selection: InFlightSelection<'_>,
         ctx: &Ctx<'_>,
     ) -> Vec<RequestBatch> {
-        let RequestProgress { stage, network_delay: delay } = position;
-        let mut draw: Draw = ctx.draw(Purpose::InFlight, self.name, self.interruption_count);
+        let InFlightSelection { affected_fraction, delay, service_times } = selection;
+        let mut draw = ctx.draw(Purpose::InFlight, self.name, self.interruption_count);
         self.interruption_count += 1;
         let mut taken = Vec::new();
         for past in self.in_flight_intervals.iter_mut().rev() {
-            let share = affected_fraction(past)
-                * request_fraction_at_stage(
-                    stage,
-                    past.requests,
-                    ctx.now,
-                    delay,
-                    service_times.for_cpu_contention(past.requests.is_cpu_contended),
-                );
+            let service_time = service_times.for_cpu_contention(past.requests.is_cpu_contended);
+            let share =
+                affected_fraction(past) * request_fraction_at_stage(stage, past.requests, ctx.now, delay, service_time);
             if share <= 0.0 {
                 continue;
             }
@@ -477,27 +346,14 @@ impl ClientGroup {
         ledger.in_flight -= streams;
         ledger.ok += streams - lost;
         if lost > 0 {
-            let flow = RequestBatch {
-                from: ctx.now,
-                to: ctx.now,
-                count: lost,
-                expected_count: lost as f64,
-                retries_left: 0,
-                is_resend: false,
-                is_cpu_contended: false,
-            };
-            self.retry_or_count_as_lost((pod, LossCause::StreamDropped), flow, ledger, ctx);
+            let (from, to) = (ctx.now, ctx.now);
+            let dropped =
+                RequestBatch { from, to, count: lost, expected_count: lost as f64, ..RequestBatch::default() };
+            self.retry_or_count_as_lost((pod, LossCause::StreamDropped), dropped, ledger, ctx);
             let lasting = ClientGroup::network_delay(ctx).max(Span::nanos(1));
             self.time_at_risk.add_period_at_risk(ctx.now - lasting, ctx.now);
             ctx.note(Fact::Exposed { group: self.id, pod, loss: LossCause::StreamDropped, lasting });
         }
-    }
-}
-
-impl RequestBatch {
-    /// Moves requests that have retries left to `now`, the time at which their clients notice the failure.
-    fn resent_now_if_retries_left(self, now: Time) -> RequestBatch {
-        if self.retries_left > 0 { RequestBatch { from: now, to: now, ..self } } else { self }
     }
 }
 

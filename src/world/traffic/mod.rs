@@ -1,9 +1,28 @@
 //! Simulates workload processes and the requests that clients send to them.
 //!
-//! Each client group's requests are *settled* (counted and assigned an outcome) once per interval between changes that
-//! affect the group. There is no event per request, so the cost does not depend on the request rate. Pod state
-//! (`Backends`), the nodes' kube-proxy rules (`RoutingTables`) and the clients' connections (`ConnectionPool`) change
-//! only between intervals.
+//! # Algorithm: counting requests per interval
+//!
+//! Between two cluster changes, the probability that a request is lost is constant. So there is no event per request,
+//! and the cost does not depend on the request rate. A change to a pod, a node or its kube-proxy rules takes five
+//! steps. Each step is a set of methods on `ClientGroup` (in `groups`), kept in a file of its own:
+//!
+//! 1. Find the client groups that the change affects (`affected_groups`).
+//! 2. Count the requests that they sent since their last change, and sample how many were lost (`interval_outcomes`).
+//! 3. Fail the requests that are still in flight, if the change breaks their connections (`interruptions`).
+//! 4. Apply the change to the model's own copy of the cluster (`backends`, `routing_tables`, `target_classes`).
+//! 5. Recompute the loss probabilities for the next interval (`groups`, `downstream`, `even_shares`).
+//!
+//! This file, `process`, `load_balancers`, `dns`, `replicated` and `faults` receive the changes and run these steps.
+//! Requests that affect each other, through a queue or a retry budget, get events of their own instead of step 2
+//! (`mode`, `single_requests`, `request_table`). The other files hold the data that the steps work on:
+//!
+//! - Requests: `arrivals`, `service_time`, `batches`, `in_flight_outcome`, and the results (`ledger`, `time_at_risk`).
+//! - Probabilities: `connect_outcomes`, `balancer_retries`, `proxy_tier`, and their sums over a group's clients
+//!   (`outcome_totals`, `request_shares`, `endpoint_history`). `numeric` has shared arithmetic.
+//! - One `client`: its connection pool (`connections`, `mru_pool`, `busy_connections`), its `conntrack` entries, and
+//!   its use of DNS (`addressing`, `address_cache`, `dns_queries`).
+//!
+//! # Accuracy
 //!
 //! Given the cluster's history, results are exact for groups that use
 //! [`Connections::New`](crate::world::spec::Connections::New) with Poisson arrivals, including interrupted requests.
@@ -13,12 +32,10 @@
 //! - Keep-alive pools: each request takes a random slot. When requests are interrupted, a slot filled during an
 //!   interval counts as filled throughout. For a mostly busy pool, the number interrupted has the right mean but too
 //!   much variance.
-//! - A front tier (such as an ingress): its own latency is its median, and its backend is chosen at send time.
+//! - A proxy (such as an ingress controller): its own latency is its median, and its backend is chosen at send time.
 //! - Stale conntrack entries: tracked as expected values.
-//! - A resend after an interruption: settled with the next interval.
+//! - A resend after an interruption: counted with the next interval.
 //! - Service times that change mid-request: the request keeps the distribution that it was sent with.
-//!
-//! Requests are simulated individually where they affect each other: with queues and retry budgets.
 
 mod address_cache;
 mod addressing;
@@ -26,26 +43,33 @@ mod affected_groups;
 mod arrivals;
 mod backends;
 mod balancer_retries;
+mod batches;
 mod busy_connections;
+mod client;
 mod connect_outcomes;
 mod connections;
 mod conntrack;
 mod dns;
+mod dns_queries;
 mod downstream;
+mod endpoint_history;
 mod even_shares;
 mod faults;
 mod groups;
+mod in_flight_outcome;
 mod interruptions;
 mod interval_outcomes;
 mod ledger;
 mod load_balancers;
 mod mode;
 mod mru_pool;
+mod numeric;
 mod outcome_totals;
 mod process;
 mod proxy_tier;
 mod replicated;
 mod request_shares;
+mod request_table;
 mod routing_tables;
 mod service_time;
 mod single_requests;
@@ -61,7 +85,9 @@ pub use ledger::{Latency, RequestTotals, RequestTotals as Ledger};
 use std::sync::Arc;
 
 use backends::{Backends, ProcessStage};
+use dns_queries::TimeIntervals;
 use groups::ClientGroup;
+use in_flight_outcome::Interruption;
 use routing_tables::{NAT_COMMIT_DELAY, ProxyRuleChanges, RoutingTables};
 use single_requests::PodQueues;
 
@@ -80,42 +106,42 @@ use crate::world::tables::serving::Serving;
 pub enum TrafficEvent {
     /// A pod's process starts listening for connections.
     Listens {
-        /// The pod whose process the event is for.
+        /// The pod whose process starts listening.
         pod: PodId,
         /// Identifies one run of the pod's process. The event is ignored if that run has ended.
         process: u32,
     },
     /// A pod's process starts handling SIGTERM.
     Reacts {
-        /// The pod whose process the event is for.
+        /// The pod whose process handles SIGTERM.
         pod: PodId,
         /// Identifies one run of the pod's process. The event is ignored if that run has ended.
         process: u32,
     },
     /// A draining process has announced its shutdown on all connections and stops accepting new ones.
     Closes {
-        /// The pod whose process the event is for.
+        /// The pod whose process stops accepting connections.
         pod: PodId,
         /// Identifies one run of the pod's process. The event is ignored if that run has ended.
         process: u32,
     },
     /// A process has answered its last request, and exits.
     Exits {
-        /// The pod whose process the event is for.
+        /// The pod whose process exits.
         pod: PodId,
         /// Identifies one run of the pod's process. The event is ignored if that run has ended.
         process: u32,
     },
     /// A process finishes its warm-up period and serves at full speed.
     WarmedUp {
-        /// The pod whose process the event is for.
+        /// The pod whose process has warmed up.
         pod: PodId,
         /// Identifies one run of the pod's process. The event is ignored if that run has ended.
         process: u32,
     },
     /// A process with a concurrency limit finishes one request, which frees a worker.
     Frees {
-        /// The pod whose process the event is for.
+        /// The pod whose process finishes a request.
         pod: PodId,
         /// Identifies one run of the pod's process. The event is ignored if that run has ended.
         process: u32,
@@ -125,15 +151,15 @@ pub enum TrafficEvent {
         /// The client group (identical clients of one workload) that the event is for.
         group: GroupId,
     },
-    /// A period of contention on the CPUs shared by all hosts ends, unless it was extended.
+    /// A period of CPU contention between nodes that share one physical machine ends, unless it was extended.
     ProcessorsRest,
-    /// kube-proxy commits a node's nat table, which starts forwarding to a Service's first endpoint.
+    /// kube-proxy commits a node's iptables nat table. A Service that had no endpoints becomes reachable from the node.
     Forwards {
         /// The node whose nat table is committed.
         node: NodeId,
     },
-    /// A client group's new connections start or stop hitting stale conntrack entries, or one of its clients replaces
-    /// its stale pod addresses.
+    /// A client group's chances of connecting change with time: stale conntrack entries start or stop misrouting its
+    /// connections, or a client's DNS lookup is due.
     StaleEnds {
         /// The client group (identical clients of one workload) that the event is for.
         group: GroupId,
@@ -151,27 +177,27 @@ pub enum TrafficEvent {
     Answered {
         /// The client group (identical clients of one workload) that sent the request.
         group: GroupId,
-        /// The request's index in its client group's slab of individually simulated requests.
+        /// The request's slot in its client group's table of unfinished requests.
         call: u32,
-        /// The generation of the request's slab entry. The event is ignored if that entry has since been freed.
+        /// Identifies one use of the table slot `call`. The event is ignored if the slot has been freed since.
         generation: u32,
     },
     /// An individually simulated request reaches the client's timeout.
     GivesUp {
         /// The client group (identical clients of one workload) that sent the request.
         group: GroupId,
-        /// The request's index in its client group's slab of individually simulated requests.
+        /// The request's slot in its client group's table of unfinished requests.
         call: u32,
-        /// The generation of the request's slab entry. The event is ignored if that entry has since been freed.
+        /// Identifies one use of the table slot `call`. The event is ignored if the slot has been freed since.
         generation: u32,
     },
     /// A client retries an individually simulated request.
     Retries {
         /// The client group (identical clients of one workload) that sent the request.
         group: GroupId,
-        /// The request's index in its client group's slab of individually simulated requests.
+        /// The request's slot in its client group's table of unfinished requests.
         call: u32,
-        /// The generation of the request's slab entry. The event is ignored if that entry has since been freed.
+        /// Identifies one use of the table slot `call`. The event is ignored if the slot has been freed since.
         generation: u32,
     },
 }
@@ -194,11 +220,11 @@ pub struct Traffic {
     apps_failing_to_listen: Vec<AppId>,
     /// Nodes that are CPU-starved, so their pods take twice as long per request.
     cpu_starved_nodes: Vec<NodeId>,
-    /// When the current contention on the CPUs shared by all hosts ends.
+    /// When the current period of CPU contention ends, in a cluster whose nodes all run on one physical machine.
     cpu_contention_until: Time,
     skips_latency_percentiles: bool,
     /// The periods in which no pod of cluster DNS answered.
-    dns_outages: dns::TimeIntervals,
+    dns_outages: TimeIntervals,
 }
 
 impl Traffic {
@@ -217,23 +243,23 @@ impl Traffic {
             }
         }
         let ids: Vec<GroupId> = ctx.spec.groups.ids().collect();
-        let mut asking: IdVec<AppId, Vec<GroupId>> = ctx.spec.apps.ids().map(|_| Vec::new()).collect();
-        let mut seated = asking.clone();
+        let mut by_target: IdVec<AppId, Vec<GroupId>> = ctx.spec.apps.ids().map(|_| Vec::new()).collect();
+        let mut by_client = by_target.clone();
         for (id, group) in ctx.spec.groups.entries() {
-            asking[group.app].push(id);
-            if let Some(front) = group.via.filter(|front| *front != group.app) {
-                asking[front].push(id);
+            by_target[group.app].push(id);
+            if let Some(proxy) = group.via.filter(|proxy| *proxy != group.app) {
+                by_target[proxy].push(id);
             }
             if let ClientPlacement::App(app) = group.place {
-                seated[app].push(id);
+                by_client[app].push(id);
             }
         }
         let mut traffic = Traffic {
             backends,
             routing_tables: RoutingTables::default(),
             rule_changes: ProxyRuleChanges::default(),
-            groups_by_target_app: Arc::new(asking),
-            groups_by_client_app: Arc::new(seated),
+            groups_by_target_app: Arc::new(by_target),
+            groups_by_client_app: Arc::new(by_client),
             groups: ids.iter().map(|id| ClientGroup::new(*id, ctx)).collect(),
             ledgers: ids.iter().map(|_| RequestTotals::default()).collect(),
             queues: PodQueues::new(),
@@ -241,7 +267,7 @@ impl Traffic {
             cpu_starved_nodes: Vec::new(),
             cpu_contention_until: Time::ZERO,
             skips_latency_percentiles: false,
-            dns_outages: dns::TimeIntervals::default(),
+            dns_outages: TimeIntervals::default(),
         };
         for pod in ctx.store.pods().ids() {
             if ctx.spec.apps[ctx.store.pods().app(pod)].router.is_some() {
@@ -254,15 +280,12 @@ impl Traffic {
         traffic
     }
 
-    /// Sets a node's node pool and its stable name, which keys random samples. Call this once per node: at launch, or
-    /// right after [`Traffic::begin`] for the initial nodes.
+    /// Sets a node's pool and the name that seeds its random samples. Call this once per node: at launch, or right
+    /// after [`Traffic::begin`] for the initial nodes.
     pub fn name_node(&mut self, node: NodeId, name: Name, pool: Option<PoolId>, ctx: &mut Ctx<'_>) {
         self.backends.add_new_nodes(ctx);
-        let stands = |id: &GroupId| match ctx.spec.groups[*id].place {
-            ClientPlacement::Pool(place) => Some(place) == pool,
-            ClientPlacement::App(_) | ClientPlacement::Outside => false,
-        };
-        let groups: Vec<GroupId> = self.groups.ids().filter(stands).collect();
+        let runs_in_pool = |id: &GroupId| Some(ctx.spec.groups[*id].place) == pool.map(ClientPlacement::Pool);
+        let groups: Vec<GroupId> = self.groups.ids().filter(runs_in_pool).collect();
         self.count_requests_until_now(&groups, ctx);
         self.backends.set_node_identity(node, name, pool);
         self.recompute_connect_odds_for_node(Some(node), &groups, ctx);
@@ -277,30 +300,19 @@ impl Traffic {
     /// Handles a traffic timer event.
     pub fn step(&mut self, event: TrafficEvent, ctx: &mut Ctx<'_>) {
         match event {
-            TrafficEvent::Listens { pod, process } if self.is_current_process(pod, process) => {
-                self.start_listening(pod, ctx)
-            }
-            TrafficEvent::Reacts { pod, process } if self.is_current_process(pod, process) => {
-                self.handle_sigterm(pod, ctx)
-            }
-            TrafficEvent::Closes { pod, process } if self.is_current_process(pod, process) => {
-                self.close_listener(pod, interruptions::Interruption::CloseAnnounced, ctx);
-            }
-            TrafficEvent::Exits { pod, process } if self.is_current_process(pod, process) => {
-                self.exit_when_idle(pod, ctx)
-            }
-            TrafficEvent::WarmedUp { pod, process } if self.is_current_process(pod, process) => {
-                self.on_warmed_up(pod, ctx)
-            }
-            TrafficEvent::Frees { pod, process } if self.is_current_process(pod, process) => {
-                self.release_pod_worker(pod, ctx)
-            }
-            TrafficEvent::Listens { .. }
-            | TrafficEvent::Reacts { .. }
-            | TrafficEvent::Closes { .. }
-            | TrafficEvent::Exits { .. }
-            | TrafficEvent::WarmedUp { .. }
-            | TrafficEvent::Frees { .. } => {}
+            TrafficEvent::Listens { pod, process }
+            | TrafficEvent::Reacts { pod, process }
+            | TrafficEvent::Closes { pod, process }
+            | TrafficEvent::Exits { pod, process }
+            | TrafficEvent::WarmedUp { pod, process }
+            | TrafficEvent::Frees { pod, process }
+                if !self.is_current_process(pod, process) => {}
+            TrafficEvent::Listens { pod, .. } => self.start_listening(pod, ctx),
+            TrafficEvent::Reacts { pod, .. } => self.handle_sigterm(pod, ctx),
+            TrafficEvent::Closes { pod, .. } => self.close_listener(pod, Interruption::CloseAnnounced, ctx),
+            TrafficEvent::Exits { pod, .. } => self.exit_when_idle(pod, ctx),
+            TrafficEvent::WarmedUp { pod, .. } => self.on_warmed_up(pod, ctx),
+            TrafficEvent::Frees { pod, .. } => self.release_pod_worker(pod, ctx),
             TrafficEvent::RateTurns { group } => self.on_rate_change(group, ctx),
             TrafficEvent::ProcessorsRest if ctx.now >= self.cpu_contention_until => self.set_cpu_contention(false, ctx),
             TrafficEvent::ProcessorsRest => {}
@@ -329,30 +341,9 @@ impl Traffic {
         }
     }
 
-    /// Starts the pod's process after its container has started.
-    pub fn container_started(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        self.start_process(pod, ctx);
-    }
     /// Cancels the pending start-up of the pod's new process, so it never listens.
     pub fn never_listens(&mut self, pod: PodId) {
         self.backends.pods[pod].bump_generation();
-    }
-    /// Sends SIGTERM to the pod's process.
-    pub fn sigterm(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        self.deliver_sigterm(pod, ctx);
-    }
-    /// Kills the pod's process and resets its connections.
-    pub fn sigkill(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        self.kill_process(pod, ctx);
-    }
-    /// Records that the pod's sandbox was created (`true`) or removed. Without a sandbox, packets to the pod are
-    /// dropped.
-    pub fn sandbox(&mut self, pod: PodId, there: bool, ctx: &mut Ctx<'_>) {
-        self.set_sandbox_exists(pod, there, ctx);
-    }
-    /// Applies a change in a node's power state or network link.
-    pub fn host_changed(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        self.sync_node_power_and_link(node, ctx);
     }
     /// Applies a kube-proxy sync that moved a node's rules from EndpointSlice revision `from` to `to`.
     pub fn rules_changed(&mut self, node: NodeId, from: Revision, to: Revision, ctx: &mut Ctx<'_>) {
@@ -371,19 +362,21 @@ impl Traffic {
         changes: &mut ProxyRuleChanges,
         ctx: &mut Ctx<'_>,
     ) {
-        // A node's first kube-proxy sync (from revision 0) adds a client, so it affects the clients on all nodes.
+        // A node's first kube-proxy sync adds a client, which changes the request rate of the clients on all nodes.
         self.count_requests_for_node((from != Revision(0)).then_some(node), &changes.groups, ctx);
         if self.routing_tables.update_proxy_rules(node, changes, from, to, ctx) {
             let mut draw = ctx.draw(Purpose::ProxySync, self.backends.node_name(node).part(1), to.0);
             ctx.after(NAT_COMMIT_DELAY.sample(&mut draw), Event::Traffic(TrafficEvent::Forwards { node }));
         }
         changes.apps.retain(|app| self.reclassify_node_target(node, *app, ctx));
-        let (views, backends, reclassified) = (&self.routing_tables, &self.backends, &changes.apps);
+        let (routing, backends, reclassified) = (&self.routing_tables, &self.backends, &changes.apps);
         changes.groups.retain(|id| {
             let group = &mut self.groups[*id];
-            let rests = group.depends_only_on_endpoints(ctx) && views.last_sync_kept_destinations(node, group.app)
+            let is_unaffected = group.depends_only_on_endpoints(ctx)
+                && routing.last_sync_kept_destinations(node, group.app)
                 || group.depends_only_on_lb_forwarding(ctx) && !reclassified.contains(&group.app);
-            from == Revision(0) || !rests && !group.apply_proxy_sync_to_even_split(node, from, to, views, backends, ctx)
+            from == Revision(0)
+                || !is_unaffected && !group.apply_proxy_sync_to_even_split(node, from, to, routing, backends, ctx)
         });
         self.recompute_connect_odds_for_node(Some(node), &changes.groups, ctx);
     }
@@ -396,7 +389,7 @@ impl Traffic {
         }
         self.recompute_connect_odds_for_node(Some(node), &groups, ctx);
     }
-    /// Marks the CPUs shared by all hosts as contended until `until`.
+    /// Reports that nodes which share one physical machine compete for its CPUs until `until`, which slows requests.
     pub fn processors_work(&mut self, until: Time, ctx: &mut Ctx<'_>) {
         if until <= self.cpu_contention_until.max(ctx.now) {
             return;
@@ -409,8 +402,7 @@ impl Traffic {
     fn is_cpu_contended(&self) -> bool {
         self.backends.cpus_contended
     }
-    /// Forces per-pod request shares even for very large workloads, so that tests can check that the equal-share
-    /// optimization does not change outcomes.
+    /// For tests: disables the optimization for workloads with thousands of pods. Results must be the same without it.
     #[cfg(test)]
     pub fn lists_crowds(&mut self, ctx: &mut Ctx<'_>) {
         self.backends.forces_per_pod_shares = true;
@@ -419,10 +411,7 @@ impl Traffic {
     }
     /// Starts or ends a cluster DNS outage. Clients inside the cluster need DNS for every new connection.
     pub fn set_dns(&mut self, answers: bool, ctx: &mut Ctx<'_>) {
-        let inside = |id: &GroupId| match ctx.spec.groups[*id].place {
-            ClientPlacement::Pool(_) | ClientPlacement::App(_) => true,
-            ClientPlacement::Outside => false,
-        };
+        let inside = |id: &GroupId| ctx.spec.groups[*id].place != ClientPlacement::Outside;
         let groups: Vec<GroupId> = self.groups.ids().filter(inside).collect();
         self.count_requests_until_now(&groups, ctx);
         self.backends.dns_down = !answers;
@@ -432,8 +421,8 @@ impl Traffic {
         if self.backends.cpus_contended == is_contended {
             return;
         }
-        let notices = |id: &GroupId| ctx.spec.apps[ctx.spec.groups[*id].app].latency_busy.is_some();
-        let groups: Vec<GroupId> = self.groups.ids().filter(notices).collect();
+        let is_slowed = |id: &GroupId| ctx.spec.apps[ctx.spec.groups[*id].app].latency_busy.is_some();
+        let groups: Vec<GroupId> = self.groups.ids().filter(is_slowed).collect();
         self.count_requests_until_now(&groups, ctx);
         self.backends.cpus_contended = is_contended;
         groups.iter().for_each(|id| self.groups[*id].update_unbounded_connection_pools(&self.backends, ctx));
@@ -480,10 +469,8 @@ impl Traffic {
     }
 
     fn is_current_process(&self, pod: PodId, generation: u32) -> bool {
-        self.backends
-            .pods
-            .get(pod)
-            .is_some_and(|known| known.generation() == generation && known.stage != ProcessStage::None)
+        let process = self.backends.pods.get(pod);
+        process.is_some_and(|process| process.generation() == generation && process.stage != ProcessStage::None)
     }
     fn count_requests_until_now(&mut self, groups: &[GroupId], ctx: &mut Ctx<'_>) {
         self.count_requests_for_node(None, groups, ctx);
@@ -498,13 +485,8 @@ impl Traffic {
     }
     fn recompute_connect_odds_for_node(&mut self, changed_node: Option<NodeId>, groups: &[GroupId], ctx: &mut Ctx<'_>) {
         for id in groups.iter().copied() {
-            self.groups[id].refresh_clients_and_outcomes(
-                changed_node,
-                &self.backends,
-                &mut self.routing_tables,
-                &mut self.ledgers[id],
-                ctx,
-            );
+            let (group, ledger) = (&mut self.groups[id], &mut self.ledgers[id]);
+            group.refresh_clients_and_outcomes(changed_node, &self.backends, &mut self.routing_tables, ledger, ctx);
         }
     }
     fn on_rate_change(&mut self, id: GroupId, ctx: &mut Ctx<'_>) {
@@ -522,13 +504,11 @@ impl Traffic {
     }
     /// Frees one of the pod's workers and starts the next queued request that has not timed out.
     fn release_pod_worker(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        let Some(desk) = self.queues.get_mut(&pod) else { return };
-        desk.busy_workers = desk.busy_workers.saturating_sub(1);
-        while let Some((group, call, generation)) = ClientGroup::pop_queued_request(&mut self.queues, pod) {
-            if self.groups[group].start_processing(pod, call, generation, &self.backends, ctx) {
-                if let Some(desk) = self.queues.get_mut(&pod) {
-                    desk.busy_workers += 1;
-                }
+        let Some(queue) = self.queues.get_mut(&pod) else { return };
+        queue.busy_workers = queue.busy_workers.saturating_sub(1);
+        while let Some((group, slot, generation)) = queue.waiting.pop_front() {
+            if self.groups[group].start_processing(pod, slot, generation, &self.backends, ctx) {
+                queue.busy_workers += 1;
                 return;
             }
         }

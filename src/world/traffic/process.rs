@@ -2,7 +2,8 @@
 
 use super::backends::{ProcessStage, ServingSpeed};
 use super::groups::ClientGroup;
-use super::interruptions::Interruption;
+use super::in_flight_outcome::Interruption;
+use super::numeric::bisect;
 use super::service_time::ServiceTimes;
 use super::{Traffic, TrafficEvent};
 use crate::base::{IdSet, Name, Span};
@@ -17,8 +18,8 @@ use crate::world::tables::targets::LbTarget;
 
 /// Upper bound on how long a draining process waits to announce its shutdown on every connection.
 const MAX_SHUTDOWN_ANNOUNCE_TIME: Span = Span::mins(60);
-/// How long a draining process announces its shutdown to most-recently-used connection pools. Such a pool keeps spare
-/// connections that carry no request for minutes, which a server closes as idle instead of waiting for them.
+/// The longest time that a draining process sends `Connection: close` to clients with unbounded connection pools. Those
+/// keep spare connections idle for minutes, and a server closes idle connections instead of waiting for them.
 /// Source: rollproof's measurement of a Go server that sent `Connection: close` for 2 s and lost no request.
 const MRU_POOL_SHUTDOWN_WAIT: Span = Span::secs(2);
 
@@ -71,14 +72,15 @@ impl Traffic {
         ctx: &mut Ctx<'_>,
     ) -> bool {
         let group = &mut self.groups[group_id];
-        let looks = !group.depends_only_on_endpoints(ctx) || group.can_reach_pod(pod);
+        let needs_recompute = !group.depends_only_on_endpoints(ctx) || group.can_reach_pod(pod);
         if let Some(interruption) = interruption.filter(|_| group.sends_requests_to(self.backends.workload_of(pod))) {
             group.interrupt_pod_requests(pod, interruption, &self.backends, &mut self.ledgers[group_id], ctx);
         }
-        looks
+        needs_recompute
     }
 
-    /// Returns the client groups that send requests to the pod and, if `hosts_clients`, those that run in its workload.
+    /// Returns the client groups that a change to the pod can affect. If `hosts_clients` is set, this includes the
+    /// groups whose clients run in the pod's workload.
     fn client_groups_affected_by(&self, pod: PodId, hosts_clients: bool) -> Vec<GroupId> {
         let app = self.backends.workload_of(pod);
         let mut groups = Vec::new();
@@ -104,15 +106,16 @@ impl Traffic {
         }
     }
 
-    pub(super) fn start_process(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    /// Starts the pod's process after its container has started.
+    pub fn container_started(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.backends.track_pod(pod, ctx);
         let process = &mut self.backends.pods[pod];
         process.bump_generation();
         let (name, number) = (ctx.store.pods().name(pod), process.generation());
         let serving = if process.serving == Serving::Silent { Serving::Refusing } else { process.serving };
         self.transition_pod_process(pod, ProcessStage::Starting, serving, None, ctx);
-        let sort = self.backends.serving_profile(pod);
-        if !sort.never_listens && !self.apps_failing_to_listen.contains(&sort.app) {
+        let profile = self.backends.serving_profile(pod);
+        if !profile.never_listens && !self.apps_failing_to_listen.contains(&profile.app) {
             self.schedule_listener_start(pod, name, number, ctx);
         }
     }
@@ -186,8 +189,8 @@ impl Traffic {
         }
     }
 
-    /// Delivers SIGTERM. The process handles it after its lameduck period and a sampled reaction time.
-    pub(super) fn deliver_sigterm(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    /// Sends SIGTERM to the pod's process, which handles it after its lameduck period and a sampled reaction time.
+    pub fn sigterm(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.backends.track_pod(pod, ctx);
         let process = self.backends.pods[pod];
         if process.stage == ProcessStage::None {
@@ -218,13 +221,8 @@ impl Traffic {
                 let is_last_used = |group: &ClientGroup| ctx.spec.groups[group.id].connections == Connections::LastUsed;
                 let last_used = self.sample_drain_time(pod, is_last_used, ctx).min(MRU_POOL_SHUTDOWN_WAIT);
                 let wait = self.sample_drain_time(pod, |group| !is_last_used(group), ctx).max(last_used);
-                self.transition_pod_process(
-                    pod,
-                    ProcessStage::Draining,
-                    Serving::Leaving,
-                    Some(Interruption::AnnounceClose),
-                    ctx,
-                );
+                let announce = Some(Interruption::AnnounceClose);
+                self.transition_pod_process(pod, ProcessStage::Draining, Serving::Leaving, announce, ctx);
                 ctx.after(wait, Event::Traffic(TrafficEvent::Closes { pod, process: process.generation() }));
             }
         }
@@ -233,21 +231,24 @@ impl Traffic {
     /// Stops accepting connections and schedules the exit after the last response. Open streams block the exit until
     /// SIGKILL.
     pub(super) fn close_listener(&mut self, pod: PodId, interruption: Interruption, ctx: &mut Ctx<'_>) {
-        let (process, sort) = (self.backends.pods[pod], self.backends.serving_profile(pod));
-        let app = &ctx.spec.apps[sort.app];
-        let (fronts, wait_behind) = self.proxied_groups_and_drain_time(pod, ctx);
+        let (process, profile) = (self.backends.pods[pod], self.backends.serving_profile(pod));
+        let app = &ctx.spec.apps[profile.app];
+        let (proxied, proxied_wait) = self.proxied_groups_and_drain_time(pod, ctx);
         let of_app = || {
-            self.groups_by_target_app[sort.app].iter().map(|id| &self.groups[*id]).filter(|it| !fronts.contains(&it.id))
+            self.groups_by_target_app[profile.app]
+                .iter()
+                .map(|id| &self.groups[*id])
+                .filter(|it| !proxied.contains(&it.id))
         };
         let rate = of_app().map(|group| group.request_rate_to(pod)).sum::<f64>();
         let streams = of_app().map(|group| group.streams_to(pod)).sum::<u64>();
         let timeout = of_app().map(|group| ctx.spec.groups[group.id].timeout).max().unwrap_or(Span::ZERO);
-        let mut wait = wait_behind;
+        let mut wait = proxied_wait;
         if rate > 0.0 {
             let mut draw = ctx.draw(Purpose::InFlight, ctx.store.pods().name(pod), u64::from(process.generation()));
             let time = ServiceTimes::new(app, process.is_at_full_speed(), timeout)
                 .for_cpu_contention(self.backends.cpus_contended)
-                .slowed_by(sort.slowdown_factor);
+                .slowed_by(profile.slowdown_factor);
             wait = wait.max(time.time_to_last_response(rate, draw.unit()));
         }
         self.transition_pod_process(pod, ProcessStage::Closing, Serving::Closing, Some(interruption), ctx);
@@ -264,11 +265,8 @@ impl Traffic {
         let passing: Vec<GroupId> = self.groups_by_target_app[app].iter().filter(passes).copied().collect();
         let last = passing.iter().map(|id| {
             let group = &self.groups[*id];
-            let mut draw = ctx.draw(
-                Purpose::InFlight,
-                ctx.store.pods().name(pod).with(group.name),
-                u64::from(process.generation()),
-            );
+            let name = ctx.store.pods().name(pod).with(group.name);
+            let mut draw = ctx.draw(Purpose::InFlight, name, u64::from(process.generation()));
             let time = group.first_serving_pod().map(|pod| {
                 group.end_to_end_times(pod, &self.backends, ctx).for_cpu_contention(self.backends.cpus_contended)
             });
@@ -281,7 +279,7 @@ impl Traffic {
     /// Exits the pod's process, or checks again later if it has a concurrency limit and is still processing requests.
     pub(super) fn exit_when_idle(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let process = self.backends.pods[pod];
-        if self.queues.get(&pod).is_some_and(|desk| desk.busy_workers > 0) {
+        if self.queues.get(&pod).is_some_and(|queue| queue.busy_workers > 0) {
             let wait = ctx.spec.apps[self.backends.workload_of(pod)].latency.median().max(Span::millis(1));
             return ctx.after(wait, Event::Traffic(TrafficEvent::Exits { pod, process: process.generation() }));
         }
@@ -295,7 +293,8 @@ impl Traffic {
         ctx.notify(Notice::ContainerExited(pod));
     }
 
-    pub(super) fn kill_process(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    /// Kills the pod's process and resets its connections.
+    pub fn sigkill(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.backends.track_pod(pod, ctx);
         let process = self.backends.pods[pod];
         if process.stage == ProcessStage::None {
@@ -305,10 +304,12 @@ impl Traffic {
         self.transition_pod_process(pod, ProcessStage::None, serving, Some(Interruption::ResetConnections), ctx);
     }
 
-    pub(super) fn set_sandbox_exists(&mut self, pod: PodId, exists: bool, ctx: &mut Ctx<'_>) {
+    /// Records that the pod's sandbox was created (`true`) or removed. Without a sandbox, packets to the pod are
+    /// dropped.
+    pub fn sandbox(&mut self, pod: PodId, there: bool, ctx: &mut Ctx<'_>) {
         self.backends.track_pod(pod, ctx);
         let process = self.backends.pods[pod];
-        match (exists, process.serving) {
+        match (there, process.serving) {
             (true, Serving::Silent) => self.transition_pod_process(pod, process.stage, Serving::Refusing, None, ctx),
             (true, Serving::Refusing | Serving::Open | Serving::Leaving | Serving::Closing) => {}
             (false, _) => {
@@ -318,7 +319,8 @@ impl Traffic {
         }
     }
 
-    pub(super) fn sync_node_power_and_link(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+    /// Applies a change in a node's power state or network link.
+    pub fn host_changed(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         self.backends.add_new_nodes(ctx);
         let (before, now) = (self.backends.host_state(node), ctx.net.host(node));
         if before == now {
@@ -338,13 +340,8 @@ impl Traffic {
                         group.interrupt_pod_requests(pod, Interruption::BlackHole, &self.backends, ledger, ctx);
                     }
                 }
-                group.interrupt_lb_target_requests(
-                    LbTarget::Node(node),
-                    Interruption::BlackHole,
-                    &self.backends,
-                    ledger,
-                    ctx,
-                );
+                let target = LbTarget::Node(node);
+                group.interrupt_lb_target_requests(target, Interruption::BlackHole, &self.backends, ledger, ctx);
                 if now.powered {
                     group.fail_requests_from_node(node, &self.backends, ledger, ctx);
                 }
@@ -379,33 +376,29 @@ impl Traffic {
             .iter()
             .map(|id| &self.groups[*id])
             .filter(|it| includes_group(it));
-        let held: Vec<(u64, f64)> =
+        let loads: Vec<(u64, f64)> =
             groups.flat_map(|group| group.connection_loads_to(pod)).filter(|(_, rate)| *rate > 0.0).collect();
-        if held.is_empty() {
+        if loads.is_empty() {
             return Span::ZERO;
         }
         let process = self.backends.pods[pod];
         let mut draw = ctx.draw(Purpose::Connections, ctx.store.pods().name(pod), u64::from(process.generation()));
         let log_uniform = libm::log(draw.unit().max(f64::MIN_POSITIVE));
-        let all_told = |after: Span| {
-            let told =
+        let all_announced = |after: Span| {
+            let log_chance =
                 |(count, rate): &(u64, f64)| *count as f64 * libm::log(-libm::expm1(-rate * after.as_secs_f64()));
-            held.iter().map(told).sum::<f64>() >= log_uniform
+            loads.iter().map(log_chance).sum::<f64>() >= log_uniform
         };
-        // The time to drain the keep-alive connections depends on the request rate per connection. It lies between the
-        // results for the highest and the lowest rate, which are usually equal.
-        let connections: u64 = held.iter().map(|(count, _)| count).sum();
+        // Bound the drain time by the times that it would take if all connections had the highest or the lowest request
+        // rate. The two are usually equal, so the bisection below has little to do.
+        let connections: u64 = loads.iter().map(|(count, _)| count).sum();
         let requests = -libm::log(-libm::expm1(log_uniform / connections as f64));
-        let bounds = held
+        let bounds = loads
             .iter()
             .map(|(_, rate)| ((requests / rate * 1e9) as u64).min(MAX_SHUTDOWN_ANNOUNCE_TIME.as_nanos() - 1));
-        let mut low = bounds.clone().min().filter(|low| !all_told(Span::nanos(*low))).map_or(0, |low| low + 1);
-        let high = bounds.max().map(|high| high + 1).filter(|high| all_told(Span::nanos(*high)));
-        let mut high = high.unwrap_or(MAX_SHUTDOWN_ANNOUNCE_TIME.as_nanos());
-        while low < high {
-            let middle = low + (high - low) / 2;
-            if all_told(Span::nanos(middle)) { high = middle } else { low = middle + 1 }
-        }
-        Span::nanos(low)
+        let low = bounds.clone().min().filter(|low| !all_announced(Span::nanos(*low))).map_or(0, |low| low + 1);
+        let high = bounds.max().map(|high| high + 1).filter(|high| all_announced(Span::nanos(*high)));
+        let high = high.unwrap_or(MAX_SHUTDOWN_ANNOUNCE_TIME.as_nanos());
+        Span::nanos(bisect(low, high, |nanos| !all_announced(Span::nanos(nanos))))
     }
 }

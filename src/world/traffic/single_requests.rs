@@ -5,17 +5,20 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::TrafficEvent;
 use super::backends::Backends;
+use super::client::ClientLocation;
 use super::connect_outcomes::ConnectionPath;
 use super::connections::CheckoutResult;
-use super::groups::{ClientGroup, ClientLocation};
-use super::interruptions::{InFlightOutcome, Interruption, RequestStage, in_flight_outcome};
-use super::interval_outcomes::failure_detection_delay;
+use super::groups::ClientGroup;
+use super::in_flight_outcome::{
+    InFlightOutcome, Interruption, RequestStage, failure_detection_delay, in_flight_outcome,
+};
 use super::ledger::RequestTotals;
 use super::mode::RequestMode;
+use super::request_table::{SingleRequest, SingleRequestState};
 use super::service_time::service_time_dist;
 use super::time_at_risk::LossRisk;
-use crate::base::{Ratio, Span, Time};
-use crate::engine::{Draw, Timer};
+use crate::base::{Ratio, Span};
+use crate::engine::Generation;
 use crate::world::ids::{GroupId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
@@ -23,59 +26,6 @@ use crate::world::messages::fact::{Fact, LossCause};
 use crate::world::purpose::Purpose;
 use crate::world::spec::Connections;
 use crate::world::tables::targets::LbTarget;
-
-/// A client group's individually simulated requests that are in flight or waiting for a retry.
-#[derive(Clone, Debug, Default)]
-pub(super) struct SingleRequests {
-    slots: Vec<RequestSlot>,
-    free_slots: Vec<u32>,
-    /// Total requests sent. Also used as the key of each request's random samples.
-    sent: u64,
-    sent_since_rate_change: u64,
-    /// Total request retries so far, which count against the retry budget.
-    retried: u64,
-    arrival_timer: Timer,
-    arrival_scheduled: bool,
-}
-
-#[derive(Clone, Copy, Debug)]
-struct RequestSlot {
-    generation: u32,
-    request: Option<SingleRequest>,
-}
-
-/// One individually simulated request.
-#[derive(Clone, Copy, Debug)]
-struct SingleRequest {
-    sequence_number: u64,
-    location: ClientLocation,
-    started_at: Time,
-    retries_left: u32,
-    state: SingleRequestState,
-    /// The proxying pod (such as an ingress controller) that the request passes through.
-    proxy_pod: Option<PodId>,
-    /// The node whose kube-proxy rules selected the pod.
-    routing_node: Option<NodeId>,
-    /// The connection that the request holds until it completes. Set only for unbounded connection pools.
-    path: Option<ConnectionPath>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum SingleRequestState {
-    Processing(PodId),
-    Queued(PodId),
-    /// The request's new connection is black-holed. It waits until another connection becomes idle or it times out.
-    Connecting(Option<PodId>),
-    /// The last attempt failed, and the request is waiting for its retry.
-    Failed,
-}
-
-impl SingleRequest {
-    fn goes_through_lb_target(&self, target: LbTarget) -> bool {
-        let (SingleRequestState::Processing(pod) | SingleRequestState::Queued(pod)) = self.state else { return false };
-        ConnectionPath { via: self.routing_node, pod: self.proxy_pod.unwrap_or(pod) }.goes_through_lb_target(target)
-    }
-}
 
 /// The connection that a request uses and the pod that finally serves it.
 #[derive(Clone, Copy)]
@@ -85,82 +35,17 @@ struct RequestRoute {
     pod: PodId,
 }
 
-/// Identifies a request by client group, slab index and slab generation.
+/// Identifies a request by its client group, its slot in that group's `SingleRequests`, and the slot's generation.
 pub(super) type SingleRequestId = (GroupId, u32, u32);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct PodRequestQueue {
     pub(super) busy_workers: u32,
-    queue: VecDeque<SingleRequestId>,
+    pub(super) waiting: VecDeque<SingleRequestId>,
 }
 
 /// The request queues of all pods with a concurrency limit.
 pub(super) type PodQueues = BTreeMap<PodId, PodRequestQueue>;
-
-impl SingleRequests {
-    fn insert(&mut self, request: SingleRequest) -> (u32, u32) {
-        let place = self.free_slots.pop().unwrap_or_else(|| {
-            self.slots.push(RequestSlot { generation: 0, request: None });
-            self.slots.len() as u32 - 1
-        });
-        let slab = &mut self.slots[place as usize];
-        slab.generation = slab.generation.wrapping_add(1);
-        slab.request = Some(request);
-        (place, slab.generation)
-    }
-    fn get(&self, slot_index: u32, generation: u32) -> Option<SingleRequest> {
-        self.slots.get(slot_index as usize).filter(|slab| slab.generation == generation).and_then(|slab| slab.request)
-    }
-    fn remove(&mut self, slot_index: u32) {
-        let slab = &mut self.slots[slot_index as usize];
-        slab.request = None;
-        slab.generation = slab.generation.wrapping_add(1);
-        self.free_slots.push(slot_index);
-    }
-    fn take_where(&mut self, predicate: impl Fn(&SingleRequest) -> bool) -> Vec<SingleRequest> {
-        let of = |slab: &RequestSlot| slab.request.filter(|call| predicate(call));
-        let found: Vec<(u32, SingleRequest)> =
-            self.slots.iter().enumerate().filter_map(|(place, slab)| Some((place as u32, of(slab)?))).collect();
-        found.iter().for_each(|(place, _)| self.remove(*place));
-        found.into_iter().map(|(_, call)| call).collect()
-    }
-    pub(super) fn any_in_flight_at_pod(&self, pod: PodId) -> bool {
-        let at = |call: &SingleRequest| match call.state {
-            SingleRequestState::Processing(on)
-            | SingleRequestState::Queued(on)
-            | SingleRequestState::Connecting(Some(on))
-                if on == pod =>
-            {
-                true
-            }
-            SingleRequestState::Failed => false,
-            SingleRequestState::Processing(_) | SingleRequestState::Queued(_) | SingleRequestState::Connecting(_) => {
-                call.proxy_pod == Some(pod)
-            }
-        };
-        self.slots.iter().any(|slab| slab.request.as_ref().is_some_and(at))
-    }
-    /// Whether any of the client's requests holds a pooled connection.
-    fn holds_connection(&self, location: ClientLocation) -> bool {
-        let holds = |call: &SingleRequest| {
-            call.location == location && call.path.is_some() && call.state != SingleRequestState::Failed
-        };
-        self.slots.iter().any(|slab| slab.request.as_ref().is_some_and(holds))
-    }
-    fn take_oldest_connecting(&mut self, location: ClientLocation) -> Option<SingleRequest> {
-        let opening = |slab: &RequestSlot| {
-            slab.request.filter(|it| it.location == location && matches!(it.state, SingleRequestState::Connecting(_)))
-        };
-        let found = self.slots.iter().enumerate().filter_map(|(place, slab)| Some((opening(slab)?, place as u32)));
-        let (call, place) = found.min_by_key(|(call, _)| call.sequence_number)?;
-        self.remove(place);
-        Some(call)
-    }
-    /// Drops all of the client's requests and returns how many there were.
-    pub(super) fn drop_requests_of_client(&mut self, location: ClientLocation) -> u64 {
-        self.take_where(|call| call.location == location).len() as u64
-    }
-}
 
 impl ClientGroup {
     /// Schedules the next arrival if the group's requests are simulated individually and none is scheduled.
@@ -177,13 +62,8 @@ impl ClientGroup {
     }
     fn schedule_next_arrival(&mut self, ctx: &mut Ctx<'_>) {
         let mut draw = ctx.draw(Purpose::Arrivals, self.name, self.single_requests.sent + 1);
-        let arrivals = ctx.spec.groups[self.id].arrivals;
-        let next = self.arrival_process.next_arrival(
-            arrivals,
-            ctx.now,
-            self.single_requests.sent_since_rate_change,
-            &mut draw,
-        );
+        let (arrivals, sent) = (ctx.spec.groups[self.id].arrivals, self.single_requests.sent_since_rate_change);
+        let next = self.arrival_process.next_arrival(arrivals, ctx.now, sent, &mut draw);
         self.single_requests.arrival_scheduled = next.is_some();
         let generation = self.single_requests.arrival_timer.arm();
         if let Some(at) = next {
@@ -194,7 +74,7 @@ impl ClientGroup {
     /// Sends one client request and schedules the next one.
     pub(super) fn on_arrival(
         &mut self,
-        generation: crate::engine::Generation,
+        generation: Generation,
         backends: &Backends,
         queues: &mut PodQueues,
         ledger: &mut RequestTotals,
@@ -229,30 +109,29 @@ impl ClientGroup {
         self.open_initial_connections(backends, ctx);
         ledger.attempts += 1;
         let mut draw = ctx.draw(Purpose::Outcomes, self.name.part(u64::from(retries_left)), request_number);
-        let place = draw.below(self.clients.len() as u64) as usize;
+        let index = draw.below(self.clients.len() as u64) as usize;
         let idempotent = ctx.spec.groups[self.id].idempotent;
         let connects = self.connects_per_client_per_sec(ctx);
-        let client = &mut self.clients[place];
-        let picks = client
+        let client = &mut self.clients[index];
+        let outcomes = client
             .connect_outcomes_between(ctx.now, ctx.now + CONNTRACK_AVERAGING_WINDOW, backends)
             .with_path_per_lb_target(backends)
             .into_owned();
         let location = client.location;
-        // Only requests from unbounded pools hold a connection, so skip the scan for other connection modes.
-        let last_used = ctx.spec.groups[self.id].connections == Connections::LastUsed;
-        let holds = last_used && self.single_requests.holds_connection(location);
-        let (got, chance) = client.pool.send_one_request(&picks, backends, idempotent, holds, &mut draw);
-        // An attempt misrouted by a stale conntrack entry adds no new entry: its source port already has one.
-        let is_hole = |pod: PodId| client.black_holed_pods.iter().any(|(hole, _)| *hole == pod);
-        if let (
-            CheckoutResult::Failed((Some(pod), LossCause::BlackHole)) | CheckoutResult::WaitsForIdle((Some(pod), _)),
-            Some(_),
-        ) = (got, location.node())
-            && is_hole(pod)
+        // Only requests on unbounded connection pools hold a connection, so skip the search for other pools.
+        let is_unbounded = ctx.spec.groups[self.id].connections == Connections::LastUsed;
+        let holds = is_unbounded && self.single_requests.holds_connection(location);
+        let (checkout, chance) = client.pool.send_one_request(&outcomes, backends, idempotent, holds, &mut draw);
+        // Only attempts that the current rules send to an unreachable pod create a conntrack entry. An attempt that a
+        // stale entry misroutes reuses that entry.
+        if let CheckoutResult::Failed(failure) | CheckoutResult::WaitsForIdle(failure) = checkout
+            && let (Some(pod), LossCause::BlackHole) = failure
+            && location.node().is_some()
+            && client.black_holed_pods.iter().any(|(black_holed, _)| *black_holed == pod)
         {
             client.stale_conntrack.record_attempt(pod, ctx.now, connects);
         }
-        self.update_client_request_outcomes(place, backends, ctx);
+        self.update_client_request_outcomes(index, backends, ctx);
         self.update_request_distribution(backends);
         if retries_left == 0 {
             ledger.expected_lost += chance + (1.0 - chance) * self.post_connect_loss_fraction();
@@ -267,17 +146,17 @@ impl ClientGroup {
             routing_node: None,
             path: None,
         };
-        match got {
+        match checkout {
             CheckoutResult::Failed(risk) => self.on_attempt_failed(risk, call, ledger, ctx),
             CheckoutResult::Acquired(path) => match self.sample_answering_pod(path.pod, backends, &mut draw) {
                 Err(risk) => self.on_attempt_failed(risk, call, ledger, ctx),
                 Ok(pod) => self.process_or_enqueue(RequestRoute { path, pod }, call, backends, queues, ledger, ctx),
             },
             CheckoutResult::WaitsForIdle((pod, _)) => {
-                let (place, generation) =
+                let (index, generation) =
                     self.single_requests.insert(SingleRequest { state: SingleRequestState::Connecting(pod), ..call });
                 let timeout = ctx.spec.groups[self.id].timeout;
-                let gives_up = TrafficEvent::GivesUp { group: self.id, call: place, generation };
+                let gives_up = TrafficEvent::GivesUp { group: self.id, call: index, generation };
                 ctx.after(timeout, Event::Traffic(gives_up));
             }
         }
@@ -313,31 +192,29 @@ impl ClientGroup {
                 ledger.abandoned += 1;
                 return;
             }
-            let (place, generation) =
+            let (index, generation) =
                 self.single_requests.insert(SingleRequest { state: SingleRequestState::Processing(pod), ..request });
-            let answered = TrafficEvent::Answered { group: self.id, call: place, generation };
+            let answered = TrafficEvent::Answered { group: self.id, call: index, generation };
             return ctx.after(lasting + ClientGroup::network_delay(ctx), Event::Traffic(answered));
         };
-        let (place, generation) =
+        let (index, generation) =
             self.single_requests.insert(SingleRequest { state: SingleRequestState::Queued(pod), ..request });
-        ctx.after(timeout, Event::Traffic(TrafficEvent::GivesUp { group: self.id, call: place, generation }));
-        let desk = queues.entry(pod).or_default();
-        if desk.busy_workers < limit.max(1) {
-            desk.busy_workers += 1;
-            self.start_processing(pod, place, generation, backends, ctx);
+        ctx.after(timeout, Event::Traffic(TrafficEvent::GivesUp { group: self.id, call: index, generation }));
+        let queue = queues.entry(pod).or_default();
+        if queue.busy_workers < limit.max(1) {
+            queue.busy_workers += 1;
+            self.start_processing(pod, index, generation, backends, ctx);
         } else {
-            desk.queue.push_back((self.id, place, generation));
+            queue.waiting.push_back((self.id, index, generation));
         }
     }
     fn sample_service_time(&self, pod: PodId, request: SingleRequest, backends: &Backends, ctx: &Ctx<'_>) -> Span {
-        let mut draw: Draw =
-            ctx.draw(Purpose::ServiceTime, self.name.part(u64::from(request.retries_left)), request.sequence_number);
+        let name = self.name.part(u64::from(request.retries_left));
+        let mut draw = ctx.draw(Purpose::ServiceTime, name, request.sequence_number);
         let lasting =
             service_time_dist(&ctx.spec.apps[self.backend_workload()], backends.cpus_contended).sample(&mut draw);
-        let process = &backends.pods[pod];
-        lasting
-            * (u64::from(backends.serving_profile(pod).slowdown_factor)
-                * if process.is_at_full_speed() { 1 } else { 2 })
+        let warm_up_factor = if backends.pods[pod].is_at_full_speed() { 1 } else { 2 };
+        lasting * (u64::from(backends.serving_profile(pod).slowdown_factor) * warm_up_factor)
     }
     /// Starts processing a request on the pod. Returns `false` if the client is no longer waiting for it.
     pub(super) fn start_processing(
@@ -349,24 +226,22 @@ impl ClientGroup {
         ctx: &mut Ctx<'_>,
     ) -> bool {
         let Some(call) = self.single_requests.get(slot_index, generation) else { return false };
-        let lasting = self.sample_service_time(pod, call, backends, ctx);
-        let answered_in = lasting + self.proxy_tier_latency(ctx);
+        let service_time = self.sample_service_time(pod, call, backends, ctx);
+        let answered_in = service_time + self.proxy_tier_latency(ctx);
         let gives_up_at = call.started_at + ctx.spec.groups[self.id].timeout;
         let in_time = ctx.now + answered_in <= gives_up_at;
-        if let Some(slab) = self.single_requests.slots.get_mut(slot_index as usize)
-            && (in_time || call.started_at == ctx.now)
-        {
-            slab.request = Some(SingleRequest { state: SingleRequestState::Processing(pod), ..call });
+        if in_time || call.started_at == ctx.now {
+            self.single_requests
+                .update(slot_index, SingleRequest { state: SingleRequestState::Processing(pod), ..call });
         }
         if in_time {
             let answered = TrafficEvent::Answered { group: self.id, call: slot_index, generation };
-            // A request that the pod finishes in time counts as answered, even if the return trip would exceed the
-            // timeout.
-            let back = ctx.now + answered_in + ClientGroup::network_delay(ctx);
-            ctx.at(back.min(gives_up_at - Span::nanos(1)), Event::Traffic(answered));
+            // A request that the pod finishes in time counts as answered, so deliver its response before the timeout.
+            let response_at = ctx.now + answered_in + ClientGroup::network_delay(ctx);
+            ctx.at(response_at.min(gives_up_at - Span::nanos(1)), Event::Traffic(answered));
         }
         let process = backends.pods[pod].generation();
-        ctx.after(lasting, Event::Traffic(TrafficEvent::Frees { pod, process }));
+        ctx.after(service_time, Event::Traffic(TrafficEvent::Frees { pod, process }));
         true
     }
 
@@ -380,8 +255,7 @@ impl ClientGroup {
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
-        let Some(call) = self.single_requests.get(slot_index, generation) else { return };
-        self.single_requests.remove(slot_index);
+        let Some(call) = self.single_requests.take(slot_index, generation) else { return };
         ledger.in_flight -= 1;
         ledger.ok += 1;
         let (Some(path), Ok(client)) = (call.path, self.find_client(call.location)) else { return };
@@ -408,25 +282,18 @@ impl ClientGroup {
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
-        let Some(call) = self.single_requests.get(slot_index, generation) else { return };
-        self.single_requests.remove(slot_index);
+        let Some(call) = self.single_requests.take(slot_index, generation) else { return };
         match call.state {
             SingleRequestState::Queued(pod) => {
-                // Overload depends on the request rate, so count only this request's actual wait as time at risk of
-                // losing requests.
+                // Only the time that this request waited in the pod's queue counts as time at risk of dropping
+                // requests.
                 self.time_at_risk.add_period_at_risk(call.started_at, ctx.now);
                 let (group, lasting) = (self.id, ctx.now.since(call.started_at));
                 ctx.note(Fact::Exposed { group, pod: Some(pod), loss: LossCause::Overload, lasting });
-                if call.retries_left == 0 {
-                    ledger.expected_lost += 1.0;
-                }
-                self.on_attempt_failed((Some(pod), LossCause::Overload), call, ledger, ctx);
+                self.on_attempt_interrupted((Some(pod), LossCause::Overload), call, ledger, ctx);
             }
             SingleRequestState::Connecting(pod) => {
-                if call.retries_left == 0 {
-                    ledger.expected_lost += 1.0;
-                }
-                self.on_attempt_failed((pod, LossCause::BlackHole), call, ledger, ctx);
+                self.on_attempt_interrupted((pod, LossCause::BlackHole), call, ledger, ctx);
             }
             SingleRequestState::Processing(_) | SingleRequestState::Failed => {
                 ledger.in_flight -= 1;
@@ -443,12 +310,25 @@ impl ClientGroup {
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
-        let Some(call) = self.single_requests.get(slot_index, generation) else { return };
         if self.clients.is_empty() {
             return;
         }
-        self.single_requests.remove(slot_index);
+        let Some(call) = self.single_requests.take(slot_index, generation) else { return };
         self.attempt_request(call.sequence_number, call.retries_left, backends, queues, ledger, ctx);
+    }
+
+    /// Fails a request after it was sent. `attempt_request` has not added such a loss to the expected losses.
+    fn on_attempt_interrupted(
+        &mut self,
+        risk: LossRisk,
+        request: SingleRequest,
+        ledger: &mut RequestTotals,
+        ctx: &mut Ctx<'_>,
+    ) {
+        if request.retries_left == 0 {
+            ledger.expected_lost += 1.0;
+        }
+        self.on_attempt_failed(risk, request, ledger, ctx);
     }
 
     /// Handles a failed attempt: schedules a retry if one is allowed, and otherwise counts the request as lost.
@@ -465,14 +345,15 @@ impl ClientGroup {
             && within_retry_budget(spec.retry_budget, self.single_requests.retried, self.single_requests.sent)
         {
             self.single_requests.retried += 1;
-            // No further delay for `Overload`: that request has already waited in the pod's queue until it timed out.
-            let known =
+            // An `Overload` failure takes no further time to notice: the request has already timed out in the pod's
+            // queue.
+            let time_to_notice =
                 if loss == LossCause::Overload { Span::ZERO } else { failure_detection_delay(loss, spec.timeout) };
-            let wait = known + spec.retry_backoff;
+            let wait = time_to_notice + spec.retry_backoff;
             let again =
                 SingleRequest { retries_left: request.retries_left - 1, state: SingleRequestState::Failed, ..request };
-            let (place, generation) = self.single_requests.insert(again);
-            let retries = TrafficEvent::Retries { group: self.id, call: place, generation };
+            let (index, generation) = self.single_requests.insert(again);
+            let retries = TrafficEvent::Retries { group: self.id, call: index, generation };
             return ctx.after(wait, Event::Traffic(retries));
         }
         if request.retries_left > 0 {
@@ -494,26 +375,27 @@ impl ClientGroup {
     ) {
         let spec = &ctx.spec.groups[self.id];
         let (delay, now, tier) = (ClientGroup::network_delay(ctx), ctx.now, self.proxy_tier.clone());
-        let fate_of = |call: &SingleRequest| {
+        let outcome_of = |request: &SingleRequest| {
             let stage = |delay| {
-                if now.since(call.started_at) < delay { RequestStage::InTransit } else { RequestStage::Processing }
+                if now.since(request.started_at) < delay { RequestStage::InTransit } else { RequestStage::Processing }
             };
             match &tier {
-                Some(tier) if call.proxy_pod != Some(pod) => {
+                Some(tier) if request.proxy_pod != Some(pod) => {
                     tier.outcome_of_backend_failure(interruption, stage(tier.delay_to_backend), spec.idempotent)
                 }
                 Some(_) | None => in_flight_outcome(interruption, stage(delay), spec.connections, spec.idempotent),
             }
         };
-        let front = |call: &SingleRequest| call.proxy_pod == Some(pod) && call.state != SingleRequestState::Failed;
-        let here = |call: &SingleRequest| match call.state {
+        let is_via_pod =
+            |request: &SingleRequest| request.proxy_pod == Some(pod) && request.state != SingleRequestState::Failed;
+        let is_at_pod = |request: &SingleRequest| match request.state {
             SingleRequestState::Processing(on) | SingleRequestState::Queued(on) => on == pod,
             SingleRequestState::Connecting(_) | SingleRequestState::Failed => false,
         };
-        let hit = self
-            .single_requests
-            .take_where(|call| (here(call) || front(call)) && fate_of(call) != InFlightOutcome::Unaffected);
-        let hit = hit.into_iter().map(|call| (fate_of(&call), call)).collect();
+        let hit = self.single_requests.take_where(|request| {
+            (is_at_pod(request) || is_via_pod(request)) && outcome_of(request) != InFlightOutcome::Unaffected
+        });
+        let hit = hit.into_iter().map(|request| (outcome_of(&request), request)).collect();
         self.apply_single_request_outcomes(Some(pod), hit, ledger, ctx);
     }
     /// Applies a load balancer target's failure to the individually simulated requests that went through it.
@@ -526,15 +408,15 @@ impl ClientGroup {
     ) {
         let spec = &ctx.spec.groups[self.id];
         let (delay, now) = (ClientGroup::network_delay(ctx), ctx.now);
-        let fate_of = |call: &SingleRequest| {
+        let outcome_of = |request: &SingleRequest| {
             let stage =
-                if now.since(call.started_at) < delay { RequestStage::InTransit } else { RequestStage::Processing };
+                if now.since(request.started_at) < delay { RequestStage::InTransit } else { RequestStage::Processing };
             in_flight_outcome(interruption, stage, spec.connections, spec.idempotent)
         };
-        let hit = self
-            .single_requests
-            .take_where(|call| call.location == ClientLocation::Outside && call.goes_through_lb_target(target));
-        let hit = hit.into_iter().map(|call| (fate_of(&call), call)).collect();
+        let hit = self.single_requests.take_where(|request| {
+            request.location == ClientLocation::Outside && request.goes_through_lb_target(target)
+        });
+        let hit = hit.into_iter().map(|request| (outcome_of(&request), request)).collect();
         self.apply_single_request_outcomes(None, hit, ledger, ctx);
     }
     fn apply_single_request_outcomes(
@@ -548,39 +430,29 @@ impl ClientGroup {
             match outcome {
                 InFlightOutcome::Unaffected => {}
                 InFlightOutcome::Resent => {
-                    let (place, generation) =
+                    let (index, generation) =
                         self.single_requests.insert(SingleRequest { state: SingleRequestState::Failed, ..call });
                     ledger.attempts -= 1;
-                    let again = TrafficEvent::Retries { group: self.id, call: place, generation };
+                    let again = TrafficEvent::Retries { group: self.id, call: index, generation };
                     ctx.after(Span::ZERO, Event::Traffic(again));
                 }
                 InFlightOutcome::Lost(loss) => {
-                    if call.retries_left == 0 {
-                        ledger.expected_lost += 1.0;
-                    }
-                    self.on_attempt_failed((pod, loss), call, ledger, ctx);
+                    self.on_attempt_interrupted((pod, loss), call, ledger, ctx);
                 }
             }
         }
     }
     /// Fails the in-flight requests of clients on a node that has lost its network link.
     pub(super) fn fail_single_requests_from(&mut self, node: NodeId, ledger: &mut RequestTotals, ctx: &mut Ctx<'_>) {
-        for call in self
-            .single_requests
-            .take_where(|call| call.location.node() == Some(node) && call.state != SingleRequestState::Failed)
-        {
-            if call.retries_left == 0 {
-                ledger.expected_lost += 1.0;
-            }
-            self.on_attempt_failed((None, LossCause::BlackHole), call, ledger, ctx);
+        let is_from_node =
+            |call: &SingleRequest| call.location.node() == Some(node) && call.state != SingleRequestState::Failed;
+        for call in self.single_requests.take_where(is_from_node) {
+            self.on_attempt_interrupted((None, LossCause::BlackHole), call, ledger, ctx);
         }
-    }
-    pub(super) fn pop_queued_request(queues: &mut PodQueues, pod: PodId) -> Option<SingleRequestId> {
-        queues.get_mut(&pod)?.queue.pop_front()
     }
 }
 
-/// Time window over which the chance of hitting a stale conntrack entry is averaged for a single request.
+/// A single request's chance of hitting a stale conntrack entry is the mean chance over this time after it is sent.
 const CONNTRACK_AVERAGING_WINDOW: Span = Span::millis(10);
 
 fn within_retry_budget(budget: Option<Ratio>, retried: u64, sent: u64) -> bool {

@@ -69,27 +69,18 @@ fn any_traffic_spec() -> impl Strategy<Value = Spec> {
 
 fn apply_cluster_action(harness: &mut Harness, now: u64, action: ClusterAction) {
     let node = |harness: &Harness, i: usize| if i == 3 { harness.client_node } else { harness.workers[i] };
+    let pods = harness.pods.clone();
     match action {
-        ClusterAction::Terminate(i) => {
-            let pod = harness.pods[i];
-            harness.call_traffic_at(now, |traffic, ctx| traffic.sigterm(pod, ctx));
+        ClusterAction::Terminate(i) => harness.call_traffic_at(now, |traffic, ctx| traffic.sigterm(pods[i], ctx)),
+        ClusterAction::Kill(i) => harness.call_traffic_at(now, |traffic, ctx| traffic.sigkill(pods[i], ctx)),
+        ClusterAction::SetSandbox(i, exists) => {
+            harness.call_traffic_at(now, |traffic, ctx| traffic.sandbox(pods[i], exists, ctx))
         }
-        ClusterAction::Kill(i) => {
-            let pod = harness.pods[i];
-            harness.call_traffic_at(now, |traffic, ctx| traffic.sigkill(pod, ctx));
-        }
-        ClusterAction::SetSandbox(i, there) => {
-            let pod = harness.pods[i];
-            harness.call_traffic_at(now, |traffic, ctx| traffic.sandbox(pod, there, ctx));
-        }
-        ClusterAction::Start(i) => {
-            let pod = harness.pods[i];
-            harness.call_traffic_at(now, |traffic, ctx| {
-                traffic.sigkill(pod, ctx);
-                traffic.sandbox(pod, true, ctx);
-                traffic.container_started(pod, ctx);
-            });
-        }
+        ClusterAction::Start(i) => harness.call_traffic_at(now, |traffic, ctx| {
+            traffic.sigkill(pods[i], ctx);
+            traffic.sandbox(pods[i], true, ctx);
+            traffic.container_started(pods[i], ctx);
+        }),
         ClusterAction::SetNetworkLink(i, on) => harness.set_network_link(node(harness, i), on, now),
         ClusterAction::SetPower(i, on) => harness.set_power(node(harness, i), on, now),
         ClusterAction::SetEndpoint(i, endpoint) => harness.set_endpoint(harness.pods[i], endpoint),
@@ -103,18 +94,18 @@ proptest! {
         cases: scaled_proptest_case_count(96), failure_persistence: None, ..ProptestConfig::default()
     })]
 
-    /// `Harness` also checks after each step that every client group's request outcomes add up to the number sent.
+    /// Also relies on `Harness`, which asserts after every event that sent = answered + lost + abandoned + in flight.
     #[test]
     fn every_request_is_accounted_for_after_any_sequence_of_events(
         spec in any_traffic_spec(), acts in any_cluster_actions(), seed in any::<u64>()
     ) {
-        let mut scene = Harness::new(spec, seed, 3);
+        let mut harness = Harness::new(spec, seed, 3);
         let mut now = 0;
         for (gap, act) in acts {
             now += gap;
-            apply_cluster_action(&mut scene, now, act);
+            apply_cluster_action(&mut harness, now, act);
         }
-        let ledger = scene.finish_run_at(now + 5_000);
+        let ledger = harness.finish_run_at(now + 5_000);
         prop_assert!(ledger.is_balanced(), "{ledger:?}");
         prop_assert!(ledger.attempts >= ledger.sent);
         prop_assert!(ledger.expected_lost >= 0.0 && ledger.expected_lost.is_finite());

@@ -1,11 +1,11 @@
 //! Checks that counting requests per time interval gives the same losses as simulating each request.
 
-use super::harness::{Harness, at_ms, set_on_sigterm, set_request_rate, spec_with_one_group, use_keep_alive};
+use super::harness::{Harness, at_ms, termination_spec, use_keep_alive};
 use crate::base::Span;
 use crate::engine::Dist;
 use crate::world::ids::AppId;
 use crate::world::messages::fact::LossCause;
-use crate::world::spec::{Arrivals, Connections, OnSigterm, RequestModel, Spec};
+use crate::world::spec::{Arrivals, ClientGroupSpec, Connections, OnSigterm, RequestModel, Spec};
 
 const SEEDS_PER_TRAFFIC_MODE: u32 = 300;
 
@@ -14,10 +14,10 @@ fn request_count_moments(spec: &Spec, seeds: std::ops::Range<u32>) -> [(f64, f64
     let mut sums = [(0.0, 0.0); 4];
     let count = f64::from(seeds.end - seeds.start);
     for seed in seeds {
-        let mut scene = Harness::new(spec.clone(), u64::from(seed), 4);
-        scene.call_traffic_at(9_960, |traffic, ctx| traffic.processors_work(at_ms(10_300), ctx));
-        scene.delete_first_pod(400);
-        let ledger = scene.finish_run_at(12_000);
+        let mut harness = Harness::new(spec.clone(), u64::from(seed), 4);
+        harness.call_traffic_at(9_960, |traffic, ctx| traffic.processors_work(at_ms(10_300), ctx));
+        harness.delete_first_pod(400);
+        let ledger = harness.finish_run_at(12_000);
         let lost = [LossCause::Refused, LossCause::Reset, LossCause::BlackHole].map(|loss| ledger.lost_by(loss));
         for (sum, value) in sums.iter_mut().zip([lost[0], lost[1], lost[2], ledger.sent]) {
             let value = value as f64;
@@ -27,25 +27,20 @@ fn request_count_moments(spec: &Spec, seeds: std::ops::Range<u32>) -> [(f64, f64
     sums.map(|(sum, squares)| (sum / count, (squares - sum * sum / count) / (count - 1.0)))
 }
 
-fn assert_modes_match_mean_and_variance(change: impl Fn(&mut Spec, &mut crate::world::spec::ClientGroupSpec)) {
+fn assert_modes_match_mean_and_variance(change: impl Fn(&mut Spec, &mut ClientGroupSpec)) {
     assert_simulation_modes_agree(true, change);
 }
 
 /// Asserts that counting requests per interval and simulating each one give the same mean request counts. Variances are
 /// not compared, because per-interval counting overstates them in these cases. It treats evenly spaced send times as
 /// independent, and it ignores that a busy pooled connection carries one request at a time.
-fn assert_sim_modes_match_in_mean(change: impl Fn(&mut Spec, &mut crate::world::spec::ClientGroupSpec)) {
+fn assert_sim_modes_match_in_mean(change: impl Fn(&mut Spec, &mut ClientGroupSpec)) {
     assert_simulation_modes_agree(false, change);
 }
 
-fn assert_simulation_modes_agree(
-    compare_variances: bool,
-    change: impl Fn(&mut Spec, &mut crate::world::spec::ClientGroupSpec),
-) {
+fn assert_simulation_modes_agree(compare_variances: bool, change: impl Fn(&mut Spec, &mut ClientGroupSpec)) {
     let spec = |settling| {
-        spec_with_one_group(|spec, group| {
-            set_on_sigterm(spec, OnSigterm::Exit);
-            set_request_rate(group, 400);
+        termination_spec(OnSigterm::Exit, 400, |spec, group| {
             group.settling = settling;
             change(spec, group);
         })
@@ -53,21 +48,25 @@ fn assert_simulation_modes_agree(
     let counts = request_count_moments(&spec(RequestModel::Interval), 0..SEEDS_PER_TRAFFIC_MODE);
     let calls =
         request_count_moments(&spec(RequestModel::PerRequest), SEEDS_PER_TRAFFIC_MODE..2 * SEEDS_PER_TRAFFIC_MODE);
-    for (place, (one, other)) in counts.into_iter().zip(calls).enumerate() {
-        let error = libm::sqrt((one.1 + other.1) / f64::from(SEEDS_PER_TRAFFIC_MODE));
-        let z = (one.0 - other.0) / error.max(1e-9);
-        // Allow 3.5 standard errors. The tests compare 24 means across six settings, so one test run in 90 then fails
-        // by chance.
-        assert!(z.abs() < 3.5, "means of {place}: {one:?} against {other:?}, z = {z}");
+    for (index, (counted, simulated)) in counts.into_iter().zip(calls).enumerate() {
+        let error = libm::sqrt((counted.1 + simulated.1) / f64::from(SEEDS_PER_TRAFFIC_MODE));
+        let z_score = (counted.0 - simulated.0) / error.max(1e-9);
+        // The two modes' means may differ by 3.5 standard errors. With 24 such comparisons, one run in 90 fails by
+        // chance.
+        assert!(z_score.abs() < 3.5, "means of {index}: {counted:?} against {simulated:?}, z = {z_score}");
         if !compare_variances {
             continue;
         }
-        // Compare the variances by ratio. For Poisson counts, the sample variance has a relative variance of (1/mean +
-        // 2)/(n-1); the tolerance doubles that for heavier tails.
-        let ratio = one.1.max(0.05) / other.1.max(0.05);
+        // Compare the two modes' sample variances by their ratio. For n Poisson counts, a sample variance has a
+        // relative variance of (1/mean + 2)/(n-1). The tolerance doubles that for heavier tails.
+        let variance_ratio = counted.1.max(0.05) / simulated.1.max(0.05);
         let of_one = |mean: f64| 1.0 / mean.max(0.05) + 2.0;
-        let wide = 3.5 * libm::sqrt(2.0 * (of_one(one.0) + of_one(other.0)) / f64::from(SEEDS_PER_TRAFFIC_MODE));
-        assert!((libm::log(ratio)).abs() < wide, "variances of {place}: {one:?} against {other:?}");
+        let tolerance =
+            3.5 * libm::sqrt(2.0 * (of_one(counted.0) + of_one(simulated.0)) / f64::from(SEEDS_PER_TRAFFIC_MODE));
+        assert!(
+            (libm::log(variance_ratio)).abs() < tolerance,
+            "variances of {index}: {counted:?} against {simulated:?}"
+        );
     }
 }
 

@@ -1,0 +1,56 @@
+//! Batches of requests that are counted together, because they were sent during the same time interval.
+
+use std::sync::Arc;
+
+use super::request_shares::TrafficSplit;
+use super::target_classes::ForwardingClassSnapshot;
+use super::time_at_risk::LossRisk;
+use crate::base::Time;
+use crate::engine::Draw;
+
+/// A batch of requests whose send times are spread between `from` and `to`.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct RequestBatch {
+    pub(super) from: Time,
+    pub(super) to: Time,
+    pub(super) count: u64,
+    pub(super) expected_count: f64,
+    /// Retries left after this attempt.
+    pub(super) retries_left: u32,
+    /// Whether this is a transparent resend by the client library, which does not count as an attempt.
+    pub(super) is_resend: bool,
+    /// Whether the requests were sent during CPU contention, which makes pods answer more slowly.
+    pub(super) is_cpu_contended: bool,
+}
+
+/// Requests sent during one past time interval. They are counted as answered but may still be in flight.
+#[derive(Clone, Debug)]
+pub(super) struct InFlightRequestBatch {
+    pub(super) requests: RequestBatch,
+    /// How the requests of this time interval were distributed over pods.
+    pub(super) shares: TrafficSplit,
+    /// The load balancer's target nodes, grouped by the pods that they forwarded to. `shares` refers to these groups.
+    pub(super) target_classes: Option<Arc<[ForwardingClassSnapshot]>>,
+    pub(super) client_count: usize,
+    /// The fraction of the batch's original requests that no pod or connection failure has interrupted.
+    pub(super) uninterrupted_fraction: f64,
+}
+
+/// Samples how many of `count` requests fail for each cause, as `(cause, count, expected count)`. If `all_fail`, the
+/// last cause takes all remaining requests, so that rounding cannot let one succeed.
+pub(super) fn sample_losses_by_cause(
+    probabilities: &[(LossRisk, f64)],
+    count: u64,
+    expected_count: f64,
+    all_fail: bool,
+    draw: &mut Draw,
+) -> Vec<(LossRisk, u64, f64)> {
+    let (mut left, mut probability_left) = (count, 1.0);
+    let losses = probabilities.iter().enumerate().map(|(index, &(cause, probability))| {
+        let takes_rest = all_fail && index + 1 == probabilities.len();
+        let lost = if takes_rest { left } else { draw.binomial(left, (probability / probability_left).min(1.0)) };
+        (left, probability_left) = (left - lost, probability_left - probability);
+        (cause, lost, expected_count * probability)
+    });
+    losses.collect()
+}
