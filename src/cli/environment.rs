@@ -15,7 +15,7 @@ use clap::{Arg, ArgAction, ArgMatches, CommandFactory, FromArgMatches};
 
 use super::args::{Args, Command, KUBE_CONTEXT_ENV_VAR, SET_OPTION_ENV_VAR, ScenarioArgs, on_off_flag_parser};
 use crate::base::Collect;
-use crate::cli::input::plan::input_is_scenario;
+use crate::cli::input::source::input_is_scenario;
 
 /// Pairs of argument ids: the first argument's environment variable is ignored when the second argument is on the
 /// command line.
@@ -68,7 +68,7 @@ pub(crate) fn parse_cli_args() -> Result<ParsedArgs, UsageError> {
     let is_for_clap =
         |arg: &Arg| used.contains_key(arg.get_id().as_str()) && arg.get_env() != Some(SET_OPTION_ENV_VAR.as_ref());
     let command = map_args(clap_command_as_invoked(), &|arg| if is_for_clap(&arg) { arg } else { arg.env(None) });
-    let mut args = parse_args_with_clap_command(command, std::env::args_os()).map_err(failed)?;
+    let mut args = parse_args_with_clap_command(command, std::env::args_os().collect_vec()).map_err(failed)?;
     if let (Some(plan), Some(text)) = (scenario_args_mut(&mut args.command), std::env::var_os(SET_OPTION_ENV_VAR)) {
         let invalid =
             || failed(clap::Error::raw(ErrorKind::InvalidUtf8, format!("{SET_OPTION_ENV_VAR} is not valid UTF-8\n")));
@@ -97,21 +97,13 @@ fn clap_command_as_invoked() -> clap::Command {
 }
 
 /// Parses a command line that an earlier process stored, ignoring this process's environment.
-pub(crate) fn parse_args_ignoring_env(
-    words: impl IntoIterator<Item = impl Into<OsString> + Clone>,
-) -> Result<Args, clap::Error> {
-    parse_args_with_clap_command(clap_command_without_env_vars(), words)
+pub(crate) fn parse_args_ignoring_env(words: Vec<String>) -> Result<Args, clap::Error> {
+    let command = map_args(Args::command(), &|arg| arg.env(None));
+    parse_args_with_clap_command(command, words.into_iter().map(OsString::from).collect_vec())
 }
 
-fn parse_args_with_clap_command(
-    command: clap::Command,
-    words: impl IntoIterator<Item = impl Into<OsString> + Clone>,
-) -> Result<Args, clap::Error> {
+fn parse_args_with_clap_command(command: clap::Command, words: Vec<OsString>) -> Result<Args, clap::Error> {
     Args::from_arg_matches(&command.try_get_matches_from(words)?)
-}
-
-fn clap_command_without_env_vars() -> clap::Command {
-    map_args(Args::command(), &|arg| arg.env(None))
 }
 
 fn map_args(command: clap::Command, change: &dyn Fn(Arg) -> Arg) -> clap::Command {
@@ -143,13 +135,13 @@ fn env_vars_in_use(subcommand: Option<&str>, command_line_ids: &BTreeSet<&str>) 
 
 fn scenario_args_mut(command: &mut Command) -> Option<&mut ScenarioArgs> {
     match command {
-        Command::Run(run) => Some(&mut run.plan),
-        Command::Prove(prove) => Some(&mut prove.plan),
-        Command::Advise(advise) => Some(&mut advise.plan),
-        Command::Compare(compare) => Some(&mut compare.plan),
-        Command::Shell(shell) => Some(&mut shell.plan),
-        Command::Rare(rare) => Some(&mut rare.plan),
-        Command::Check(check) => Some(&mut check.plan),
+        Command::Run(run) => Some(&mut run.input),
+        Command::Prove(prove) => Some(&mut prove.input),
+        Command::Advise(advise) => Some(&mut advise.input),
+        Command::Compare(compare) => Some(&mut compare.input),
+        Command::Shell(shell) => Some(&mut shell.input),
+        Command::Rare(rare) => Some(&mut rare.input),
+        Command::Check(check) => Some(&mut check.input),
         Command::Init(_)
         | Command::Merge(_)
         | Command::Verify(_)

@@ -1,13 +1,18 @@
 //! Exit codes and command failures. The codes are a documented, tested contract and are never reassigned.
 
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use crate::base::Collect;
 use rollproof::config::DiagnosticRecord;
+use rollproof::lab::LabGradingError;
 use rollproof::prove::SearchFailure;
+use rollproof::report::figures::clock;
 use rollproof::report::safe::escaped;
+use rollproof::report::timeline::DrawError;
+use rollproof::scenario::ScenarioError;
+use rollproof::sim::RunError;
 use rollproof::sim::outcome::Verdict;
 use rollproof::world::cluster::begin::UnschedulableAtStart;
 use serde_json::{Map, Value, json};
@@ -86,9 +91,24 @@ impl Failure {
         Failure::Output { path: path.into(), reason: reason.to_string(), unsaved_result: Map::new() }
     }
 
+    /// An input error with a `help:` line. The caller must have escaped both texts.
+    pub(crate) fn with_help(message: &str, help: &str) -> Failure {
+        Failure::Input(format!("error: {message}\n  help: {help}"))
+    }
+
+    /// An input error that says why a file or directory cannot be used.
+    pub(crate) fn unusable_path(path: &Path, why: &str, help: &str) -> Failure {
+        Failure::with_help(&format!("`{}`: {}", escaped_path(path), escaped(why)), help)
+    }
+
+    /// The input error for a cluster whose pods cannot be scheduled even before the upgrade.
+    fn never_healthy(why: &str) -> Failure {
+        Failure::with_help(&escaped(why), UnschedulableAtStart::fix_for(why))
+    }
+
     /// The error for an unknown name. `help` tells the user how to find a valid one.
     pub(crate) fn unknown_name(item_kind: &str, name: &str, help: &str) -> Failure {
-        Failure::Input(format!("error: unknown {item_kind} `{}`\n  help: {help}", escaped(name)))
+        Failure::with_help(&format!("unknown {item_kind} `{}`", escaped(name)), help)
     }
 
     /// The failure as JSON: the exit code, the message and any validation errors with their locations.
@@ -129,8 +149,7 @@ impl fmt::Display for Failure {
             Failure::Inconclusive(text) => write!(f, "undecided: {}", escaped(text)),
             Failure::Interrupted(text) => write!(f, "interrupted: {}", escaped(text)),
             Failure::Output { path, reason, .. } => {
-                let path = path.to_string_lossy();
-                write!(f, "error: cannot write `{}`: {}", escaped(&path), escaped(reason))?;
+                write!(f, "error: cannot write `{}`: {}", escaped_path(path), escaped(reason))?;
                 write!(f, "\n  help: check free disk space and permissions, or choose another output path")
             }
             Failure::Internal { message, seed } => {
@@ -146,9 +165,7 @@ impl fmt::Display for Failure {
 
 pub(crate) fn search_error_to_failure(failed: SearchFailure) -> Failure {
     match failed {
-        SearchFailure::Broken { why, never_healthy: true, .. } => {
-            Failure::Input(format!("error: {}\n  help: {}", escaped(&why), UnschedulableAtStart::fix_for(&why)))
-        }
+        SearchFailure::Broken { why, never_healthy: true, .. } => Failure::never_healthy(&why),
         SearchFailure::Broken { why, seed, faults, .. } => {
             let fault = |keys: &Vec<(String, String)>| {
                 keys.iter().map(|(key, value)| format!("{key} = {value}")).collect_vec().join(", ")
@@ -164,6 +181,39 @@ pub(crate) fn search_error_to_failure(failed: SearchFailure) -> Failure {
     }
 }
 
+/// Converts a simulation error. A cluster that never became healthy is an input error; a failed self-check is a bug.
+pub(crate) fn single_run_error_to_failure(error: &RunError, seed: u64) -> Failure {
+    match error {
+        RunError::NeverHealthy(_) => Failure::never_healthy(&error.to_string()),
+        RunError::Stopped { at } => Failure::Interrupted(format!(
+            "the run with seed {seed} stopped at simulated time {}; no files were written",
+            clock(at.secs_f64())
+        )),
+        RunError::Broken { .. } => Failure::Internal { message: error.to_string(), seed: Some(seed) },
+    }
+}
+
+impl From<ScenarioError> for Failure {
+    fn from(refused: ScenarioError) -> Failure {
+        Failure::InvalidScenario { text: format!("{refused:#}"), problems: refused.records() }
+    }
+}
+
+impl From<DrawError> for Failure {
+    fn from(error: DrawError) -> Failure {
+        Failure::Internal { message: error.to_string(), seed: None }
+    }
+}
+
+impl From<LabGradingError> for Failure {
+    fn from(error: LabGradingError) -> Failure {
+        match error {
+            LabGradingError::Invalid(errors) => Failure::Input(errors),
+            LabGradingError::Simulation(failed) => search_error_to_failure(failed),
+        }
+    }
+}
+
 impl From<rollproof::SearchError> for Failure {
     fn from(error: rollproof::SearchError) -> Failure {
         match error {
@@ -173,18 +223,17 @@ impl From<rollproof::SearchError> for Failure {
     }
 }
 
-/// The error for an unknown name. Suggests `suggestion` if given, or else the command `where_to_look`.
-pub(crate) fn unknown_name_error(
-    item_kind: &str,
-    name: &str,
-    suggestion: Option<&str>,
-    where_to_look: &str,
-) -> Failure {
-    let help = match suggestion {
-        Some(suggestion) => format!("did you mean `{suggestion}`?"),
-        None => format!("run `{where_to_look}` to see the valid names"),
-    };
-    Failure::unknown_name(item_kind, name, &help)
+/// The help for an unknown name: the `nearest` valid name if there is one, or else how to list the valid names.
+pub(crate) fn unknown_name_help(nearest: Option<&str>, list_command: &str) -> String {
+    match nearest {
+        Some(nearest) => format!("did you mean `{nearest}`?"),
+        None => format!("run `{list_command}` to see the valid names"),
+    }
+}
+
+/// Formats a path for a message, with control characters escaped.
+pub(crate) fn escaped_path(path: &Path) -> String {
+    escaped(&path.to_string_lossy()).into_owned()
 }
 
 #[cfg(test)]

@@ -79,9 +79,9 @@ fn run_subcommand(args: &Args, terminal: &mut Terminal) -> Result<Exit, Failure>
     match &args.command {
         Command::Init(init) => init::run_init_command(init, terminal),
         Command::Run(run) => run::simulate_and_report_one_seed(args, run, terminal),
-        Command::Prove(prove) => prove::run_prove_command(args, prove, terminal),
+        Command::Prove(prove) => prove::run_prove_command(args, prove, None, terminal),
         Command::Advise(asked) => advise::run_advise_command(args, asked, terminal),
-        Command::Compare(compare) => compare::run_compare_command(args, compare, terminal),
+        Command::Compare(compare) => compare::run_compare_command(args, compare, None, terminal),
         Command::Shell(flags) => shell::run_shell_command(args, flags, terminal),
         Command::Rare(rare) => rare::estimate_rare_failure(args, rare, terminal),
         Command::Merge(asked) => merge::run_merge_command(args, asked, terminal),

@@ -101,7 +101,7 @@ pub(crate) struct ScenarioArgs {
 #[derive(Debug, clap::Args)]
 pub(crate) struct RunArgs {
     #[command(flatten)]
-    pub(crate) plan: ScenarioArgs,
+    pub(crate) input: ScenarioArgs,
 
     /// Random seed; the same seed reproduces the same run
     #[arg(long, default_value_t = 1, env = "ROLLPROOF_SEED", value_name = "N", help_heading = EXECUTION_HEADING)]
@@ -131,7 +131,7 @@ pub(crate) struct RunArgs {
 #[derive(Debug, clap::Args)]
 pub(crate) struct ShellArgs {
     #[command(flatten)]
-    pub(crate) plan: ScenarioArgs,
+    pub(crate) input: ScenarioArgs,
 
     /// Random seed; the same seed and commands reproduce the same session
     #[arg(long, default_value_t = 1, env = "ROLLPROOF_SEED", value_name = "N", help_heading = EXECUTION_HEADING)]
@@ -142,7 +142,7 @@ pub(crate) struct ShellArgs {
 #[derive(Debug, clap::Args)]
 pub(crate) struct ProveArgs {
     #[command(flatten)]
-    pub(crate) plan: ScenarioArgs,
+    pub(crate) input: ScenarioArgs,
 
     /// Maximum number of faults to inject in one run
     #[arg(long, default_value_t = 1, value_name = "K", help_heading = FAULT_HEADING)]
@@ -236,7 +236,7 @@ pub(crate) struct ProveArgs {
 #[derive(Debug, clap::Args)]
 pub(crate) struct AdviseArgs {
     #[command(flatten)]
-    pub(crate) plan: ScenarioArgs,
+    pub(crate) input: ScenarioArgs,
 
     /// Do not suggest changes to this scenario key or table, such as app.web.replicas or strategy; can be repeated
     #[arg(long, value_name = "PATH", help_heading = SEARCH_HEADING)]
@@ -275,7 +275,7 @@ pub(crate) struct AdviseArgs {
 #[derive(Debug, clap::Args)]
 pub(crate) struct CompareArgs {
     #[command(flatten)]
-    pub(crate) plan: ScenarioArgs,
+    pub(crate) input: ScenarioArgs,
 
     /// Upgrade strategies to compare (comma-separated)
     #[arg(long, value_name = "NAME", value_delimiter = ',', help_heading = COMPARISON_HEADING)]
@@ -341,7 +341,7 @@ pub(crate) struct CompareArgs {
 #[derive(Debug, clap::Args)]
 pub(crate) struct RareArgs {
     #[command(flatten)]
-    pub(crate) plan: ScenarioArgs,
+    pub(crate) input: ScenarioArgs,
 
     /// Failure to estimate: etcd-quorum (etcd loses quorum) or ready:NAME (workload NAME has no Ready pod)
     #[arg(long, default_value = "etcd-quorum", value_name = "EVENT", help_heading = ESTIMATION_HEADING)]
@@ -439,7 +439,7 @@ pub(crate) struct FidelityArgs {
 #[derive(Debug, clap::Args)]
 pub(crate) struct CheckArgs {
     #[command(flatten)]
-    pub(crate) plan: ScenarioArgs,
+    pub(crate) input: ScenarioArgs,
 
     /// Print the scenario with all defaults filled in, and the source of each default
     #[arg(long)]

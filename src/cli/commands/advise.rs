@@ -1,25 +1,23 @@
 //! `rollproof advise`: finds and tests the fewest changes that make a scenario meet its pass criteria.
 
-use std::path::Path;
-
 use rollproof::Scenario;
-use rollproof::prove::advise::{Advice, AdviseOptions, SHORT_RUN, quick_advice as after_run};
+use rollproof::prove::advise::{Advice, AdviseOptions, SHORT_RUN, quick_advice};
 use rollproof::prove::patch::PatchVerdicts;
 use rollproof::prove::{ExecOptions, NoJournal};
 use rollproof::report::patch_text::{self, WrittenPatch};
-use rollproof::report::safe::escaped;
 use rollproof::report::text::Style;
 use rollproof::report::{advise_text, fixed_scenario};
 use serde::Serialize;
 
 use super::init;
-use crate::cli::args::{AdviseArgs, Args};
+use crate::cli::args::{AdviseArgs, Args, ScenarioArgs};
 use crate::cli::commands::patch;
 use crate::cli::exit::{Exit, Failure};
-use crate::cli::input::plan::ScenarioSource;
+use crate::cli::input::source::{self, ScenarioSource};
 use crate::cli::output::progress::StageProgress;
 use crate::cli::output::result;
 use crate::cli::output::terminal::Terminal;
+use crate::cli::storage::files::read_text;
 
 /// The number of simulation events to spend on testing suggested changes unless --seeds is given: a few seconds of CPU
 /// time.
@@ -30,20 +28,16 @@ const MAX_WORKLOADS_TO_VERIFY_PATCH: usize = 50;
 
 /// Searches for fixes, writes the requested files and prints the suggested changes.
 pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
-    let source = ScenarioSource::resolve(&options.plan, terminal)?;
-    let plan = source.scenario(&options.plan)?;
-    if !plan.warnings.is_empty() {
-        terminal.print_note(&format!("{:#}", plan.warnings));
-    }
+    let source = ScenarioSource::resolve(&options.input, terminal)?;
+    let plan = source.scenario(&options.input)?;
+    terminal.print_warnings(&plan);
     // Fail before the search for fixes starts if the `--apply` or `--patch` output path already exists.
     options.apply.iter().chain(&options.patch).try_for_each(|path| init::check_not_exists(path))?;
     let manifests = source.as_manifests();
     if options.patch.is_some() && manifests.is_none() {
         let help = "pass Kubernetes manifests to use --patch, or use --apply FILE to write the scenario with the \
                     suggested changes";
-        return Err(Failure::Input(format!(
-            "error: --patch needs Kubernetes manifests, but the input is a scenario\n  help: {help}"
-        )));
+        return Err(Failure::with_help("--patch needs Kubernetes manifests, but the input is a scenario", help));
     }
     let progress = StageProgress::new(terminal.shows_progress());
     let told = |what: &str, done, of| progress.set_stage_progress(what, done, of);
@@ -65,7 +59,7 @@ pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &m
     let patch = manifests.filter(|_| needs_patch).map(|it| patch::patch_from_advice(&advice, &plan, it)).transpose()?;
     let to_verify = manifests.filter(|it| options.patch.is_some() || it.imported.apps <= MAX_WORKLOADS_TO_VERIFY_PATCH);
     let verify = |(patch, manifests)| {
-        patch::simulate_patched_manifests(patch, manifests, &options.plan, advice.after.seeds, &mut work)
+        patch::simulate_patched_manifests(patch, manifests, &options.input, advice.after.seeds, &mut work)
     };
     let verified = patch.as_ref().zip(to_verify).map(verify).transpose()?;
     drop(progress);
@@ -99,21 +93,14 @@ fn write_fixes_and_print_advice(
         let delivered = if options.patch.is_some() { Some(patch_only) } else { complete };
         delivered.into_iter().for_each(|trial| trial.correct(&mut result));
     }
-    let style = Style { color: terminal.uses_color(), command: Vec::new() };
-    let page = |on: &Terminal| {
-        let page = advise_text::render_within(&advice, &style, on.color_and_width().columns);
+    let page = |terminal: &Terminal| {
+        let look = terminal.color_and_width();
+        let page = advise_text::render_within(&advice, &Style { color: look.color, command: Vec::new() }, look.columns);
         let Some(delivery) = delivery.as_ref().filter(|_| !advice.changes.is_empty()) else { return page };
-        patch_text::headline(delivery, advice.verdict, on.color_and_width())
-            + &page
-            + &patch_text::render(delivery, on.color_and_width())
+        patch_text::headline(delivery, advice.verdict, look) + &page + &patch_text::render(delivery, look)
     };
-    result::print_result(
-        args,
-        terminal,
-        &AdviceJsonOutput { advice: &result, patch: delivery.as_ref() },
-        page,
-        written,
-    )?;
+    let json = AdviceJsonOutput { advice: &result, patch: delivery.as_ref() };
+    result::print_result(args, terminal, &json, page, written)?;
     Ok(result.verdict.into())
 }
 
@@ -125,16 +112,15 @@ fn write_patch_and_fixed_scenario(
     delivery: Option<&mut WrittenPatch<'_>>,
     terminal: &Terminal,
 ) -> Result<(), Failure> {
-    let report = |path: &Path| terminal.print_note(&format!("written: {}", escaped(&path.to_string_lossy())));
     if let Some((folder, delivery)) = options.patch.as_ref().zip(delivery) {
         patch::write_folder_atomically(folder, &delivery.patch.files())?;
         delivery.folder = Some(folder.to_string_lossy().into_owned());
-        delivery.apply = patch::instructions_to_apply_patch(delivery.patch, folder, &options.plan);
-        report(folder);
+        delivery.apply = patch::instructions_to_apply_patch(delivery.patch, folder, &options.input);
+        terminal.print_written_path(folder);
     }
     if let Some(file) = &options.apply {
         init::create_file(file, &fixed_scenario_text(source, advice))?;
-        report(file);
+        terminal.print_written_path(file);
     }
     Ok(())
 }
@@ -144,9 +130,7 @@ fn fixed_scenario_text(source: &ScenarioSource, advice: &Advice) -> String {
     let original = match source {
         ScenarioSource::Manifests(manifests) => return fixed_scenario::of_import(&manifests.imported, advice),
         // Read the scenario again only if it is a regular file, because a pipe can be read only once.
-        ScenarioSource::File(path) => {
-            path.is_file().then(|| crate::cli::storage::files::read_text(path).ok()).flatten()
-        }
+        ScenarioSource::File(path) => path.is_file().then(|| read_text(path).ok()).flatten(),
         ScenarioSource::BuiltIn(shipped) => Some(shipped.text.to_owned()),
         ScenarioSource::Stdin(bytes) => String::from_utf8(bytes.clone()).ok(),
     };
@@ -154,10 +138,10 @@ fn fixed_scenario_text(source: &ScenarioSource, advice: &Advice) -> String {
 }
 
 /// Returns the `rollproof advise` command for the same input, which is suggested after a failed simulation run.
-pub(crate) fn suggested_advise_command_line(scenario_args: &crate::cli::args::ScenarioArgs) -> Vec<String> {
+pub(crate) fn suggested_advise_command_line(scenario_args: &ScenarioArgs) -> Vec<String> {
     let mut words = ["rollproof", "advise"].map(str::to_owned).to_vec();
-    words.extend(crate::cli::input::plan::input_and_override_args(scenario_args));
-    let output = match crate::cli::input::plan::input_is_scenario(scenario_args) {
+    words.extend(source::input_and_override_args(scenario_args));
+    let output = match source::input_is_scenario(scenario_args) {
         true => ["--apply", "fixed.toml"],
         false => ["--patch", "fixes/"],
     };
@@ -173,6 +157,6 @@ pub(crate) fn suggest_fixes(scenario: &Scenario, seed: u64, events: u64, termina
     }
     let (stop, told) = (terminal.interrupt().flag(), |_: &str, _, _| {});
     let mut work = ExecOptions { jobs: 1, progress: &told, stop, over: &|| false, journal: &mut NoJournal };
-    let advice = after_run(scenario, seed, &mut work).ok().flatten();
+    let advice = quick_advice(scenario, seed, &mut work).ok().flatten();
     advice.map(|advice| advise_text::next(&advice)).unwrap_or_default()
 }

@@ -8,29 +8,26 @@ use rollproof::scenario::grid::{self, GridRequest};
 use rollproof::{scenario, sim};
 use serde_json::json;
 
-use super::run::single_run_error_to_failure;
 use crate::cli::args::{Args, CheckArgs, OutputFormat};
-use crate::cli::exit::{Exit, Failure};
-use crate::cli::input::plan::load_scenario;
+use crate::cli::exit::{Exit, Failure, single_run_error_to_failure};
+use crate::cli::input::source::load_scenario;
 use crate::cli::output::terminal::Terminal;
 
 /// Loads the scenario and prints its static findings or, with `--resolved`, the scenario with all defaults filled in.
 pub(crate) fn run_check_command(args: &Args, check: &CheckArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
-    let plan = load_scenario(&check.plan, terminal)?;
-    if !plan.warnings.is_empty() {
-        terminal.print_note(&format!("{:#}", plan.warnings));
-    }
-    grid::expand(&plan, &GridRequest::default()).map_err(super::compare::invalid_scenario_failure)?;
+    let plan = load_scenario(&check.input, terminal)?;
+    terminal.print_warnings(&plan);
+    grid::expand(&plan, &GridRequest::default())?;
     // Check that the pods fit on the nodes by setting up a simulation. One seed is enough, as the seed hardly matters.
     sim::Simulation::new(&plan, 1, false).map_err(|error| single_run_error_to_failure(&error, 1))?;
     if check.resolved {
         terminal.print(scenario::resolved(&plan))?;
     } else if args.output == OutputFormat::Json {
         let warnings = plan.warnings.messages().collect_vec();
-        let scenario = json!({ "name": plan.name, "hash": plan.hash });
+        let identity = json!({ "name": plan.name, "hash": plan.hash });
         let findings = checks::all(&plan);
         let found = json!({
-            "schema": 1, "scenario": scenario, "warnings": warnings, "problems": plan.warnings.records(),
+            "schema": 1, "scenario": identity, "warnings": warnings, "problems": plan.warnings.records(),
             "findings": findings,
         });
         terminal.print(&format!("{found:#}\n"))?;

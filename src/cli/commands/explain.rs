@@ -6,14 +6,12 @@ use crate::base::Collect;
 use rollproof::prove::explain::{CausalStep, steps};
 use rollproof::prove::review;
 use rollproof::report::explain_text;
-use rollproof::report::safe::escaped;
 use rollproof::sim::outcome::LIMIT;
 use rollproof::{scenario, sim};
 use serde_json::{Value as Json, json};
 
-use super::run::single_run_error_to_failure;
 use crate::cli::args::{Args, ExplainArgs, OutputFormat};
-use crate::cli::exit::{Exit, Failure};
+use crate::cli::exit::{Exit, Failure, single_run_error_to_failure};
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::read_text;
 
@@ -24,35 +22,25 @@ pub(crate) fn run_explain_command(
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
     let folder = if options.result.is_dir() { options.result.clone() } else { parent_dir(&options.result) };
-    let result = read_text_file(&folder.join("result.json"))?;
-    let found: Json =
-        serde_json::from_str(&result).map_err(|error| invalid_result_error(&folder, &error.to_string()))?;
+    let result_file = folder.join("result.json");
+    let text = read_text(&result_file).map_err(|why| invalid_result_error(&result_file, &why))?;
+    let invalid = |why: &str| invalid_result_error(&folder, why);
+    let found: Json = serde_json::from_str(&text).map_err(|error| invalid(&error.to_string()))?;
     let (file, at) = match found.get("counterexample") {
         Some(Json::Object(_)) => ("counterexample.toml", &found["counterexample"]),
-        Some(_) => {
-            return Err(invalid_result_error(
-                &folder,
-                "this proof found no counterexample, so there is no failure to explain",
-            ));
-        }
+        Some(_) => return Err(invalid("this proof found no counterexample, so there is no failure to explain")),
         None => ("scenario.toml", &found),
     };
     let (Some(seed), Some(digest)) = (at["seed"].as_u64(), at["digest"].as_str()) else {
-        return Err(invalid_result_error(
-            &folder,
-            "result.json lacks the `seed` or `digest` field needed to replay the run",
-        ));
+        return Err(invalid("result.json lacks the `seed` or `digest` field needed to replay the run"));
     };
-    let plan = scenario::load(&folder.join(file), &[], None)
-        .map_err(|refused| Failure::InvalidScenario { text: format!("{refused:#}"), problems: refused.records() })?;
+    let plan = scenario::load(&folder.join(file), &[], None)?;
     let watch = sim::RunOptions { trace: true, progress: None, stop: Some(terminal.interrupt().flag()) };
     let finished = review::run(&plan, seed, watch).map_err(|error| single_run_error_to_failure(&error, seed))?;
     if finished.outcome.digest != digest {
         let help = "the result was created by a different version of rollproof; run the scenario again";
-        return Err(invalid_result_error(
-            &folder,
-            &format!("the replay has digest {}, but the saved result has {digest}: {help}", finished.outcome.digest),
-        ));
+        let replayed = &finished.outcome.digest;
+        return Err(invalid(&format!("the replay has digest {replayed}, but the saved result has {digest}: {help}")));
     }
     let mut reasons = finished.outcome.reasons.clone();
     // Skip caveats (input that is not simulated, assumed values), because they have no chain of events to explain.
@@ -61,13 +49,7 @@ pub(crate) fn run_explain_command(
     if reasons.iter().any(|reason| reason.law != LIMIT) {
         reasons.retain(|reason| reason.law != LIMIT);
     }
-    let chains: Vec<_> = reasons
-        .into_iter()
-        .map(|reason| {
-            let steps = steps(&finished, &reason);
-            (reason, steps)
-        })
-        .collect_vec();
+    let chains = reasons.iter().map(|reason| (reason.clone(), steps(&finished, reason))).collect_vec();
     let page = match args.output {
         OutputFormat::Text => explain_text::render(&finished.outcome, &chains, terminal.color_and_width()),
         OutputFormat::Json => {
@@ -79,10 +61,8 @@ pub(crate) fn run_explain_command(
             };
             let all = chains.iter().map(chain).collect_vec();
             let findings = &finished.outcome.findings;
-            format!(
-                "{:#}\n",
-                json!({ "schema": 1, "seed": seed, "digest": digest, "chains": all, "findings": findings })
-            )
+            let json = json!({ "schema": 1, "seed": seed, "digest": digest, "chains": all, "findings": findings });
+            format!("{json:#}\n")
         }
     };
     terminal.print(&page)?;
@@ -93,11 +73,6 @@ fn parent_dir(path: &Path) -> PathBuf {
     path.parent().map_or_else(PathBuf::new, Path::to_owned)
 }
 
-fn read_text_file(path: &Path) -> Result<String, Failure> {
-    read_text(path).map_err(|why| invalid_result_error(path, &why))
-}
-
 fn invalid_result_error(path: &Path, why: &str) -> Failure {
-    let help = "pass an output directory written by `rollproof run` or `rollproof prove`";
-    Failure::Input(format!("error: `{}`: {}\n  help: {help}", escaped(&path.to_string_lossy()), escaped(why)))
+    Failure::unusable_path(path, why, "pass an output directory written by `rollproof run` or `rollproof prove`")
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use crate::base::Collect;
 use rollproof::fidelity::experiments::{self, CATALOG};
 use rollproof::fidelity::line::{Measurement, MeasurementError, MeasurementErrors, read};
-use rollproof::fidelity::report::FidelityReport as Found;
+use rollproof::fidelity::report::FidelityReport;
 use rollproof::fidelity::{self, FidelityError, FidelityOptions};
 use rollproof::report::safe::escaped;
 use rollproof::report::{fidelity_plot, fidelity_text, json};
@@ -38,11 +38,8 @@ pub(crate) fn run_fidelity_command(
         terminal.print_note(&escaped(&format!("skipped measurement at {}: {}", problem.place, problem.what)));
     }
     if cases.is_empty() {
-        return Err(Failure::Input(
-            "error: there are no measurements for the selected experiment\n  help: omit --only, or pass other files \
-             with --measured"
-                .to_owned(),
-        ));
+        let help = "omit --only, or pass other files with --measured";
+        return Err(Failure::with_help("there are no measurements for the selected experiment", help));
     }
     let progress = CountProgress::new("simulating", terminal.shows_progress());
     let jobs = options.jobs.unwrap_or_default() as usize;
@@ -55,7 +52,7 @@ pub(crate) fn run_fidelity_command(
     drop(progress);
     let written = OutputDir::create_subdir(&options.out, "fidelity").and_then(|folder| {
         write_fidelity_files(&folder, &found)?;
-        terminal.print_note(&format!("written: {}", escaped(&folder.path().to_string_lossy())));
+        terminal.print_written_path(folder.path());
         Ok(())
     });
     let page = |on: &Terminal| fidelity_text::render(&found, on.color_and_width());
@@ -69,7 +66,7 @@ pub(crate) fn run_fidelity_command(
 
 /// Reads the measurements in `files`, or the built-in ones if `files` is empty.
 fn read_measurements(files: &[std::path::PathBuf]) -> Result<Vec<Measurement>, MeasurementErrors> {
-    let given = files.iter().map(|path| (path_lossy_string(path), read_file(path)));
+    let given = files.iter().map(|path| (path.to_string_lossy().into_owned(), read_file(path)));
     let own = fidelity::bundled().map(|(name, text)| (name.to_owned(), Ok(text.to_owned())));
     let texts: Vec<(String, Result<String, MeasurementError>)> =
         if files.is_empty() { own.collect_vec() } else { given.collect_vec() };
@@ -83,19 +80,9 @@ fn read_measurements(files: &[std::path::PathBuf]) -> Result<Vec<Measurement>, M
     if problems.is_empty() { Ok(lines) } else { Err(MeasurementErrors(problems)) }
 }
 
-fn path_lossy_string(path: &Path) -> String {
-    path.to_string_lossy().into_owned()
-}
-
 fn read_file(path: &Path) -> Result<String, MeasurementError> {
-    let problem = |what: String| {
-        MeasurementError::new(
-            &path_lossy_string(path),
-            what,
-            "pass a readable file of measurements, with one JSON object per line",
-        )
-    };
-    read_text(path).map_err(problem)
+    let help = "pass a readable file of measurements, with one JSON object per line";
+    read_text(path).map_err(|why| MeasurementError::new(&path.to_string_lossy(), why, help))
 }
 
 fn bad_measurement_failure(unreadable: &MeasurementErrors) -> Failure {
@@ -115,12 +102,9 @@ fn simulation_error_to_cli_failure(failed: FidelityError) -> Failure {
 }
 
 /// Writes the charts and reports. `result.json` comes last, so that it exists only if all other files do.
-fn write_fidelity_files(folder: &OutputDir, found: &Found) -> Result<(), Failure> {
-    let defect = |error: fidelity_plot::DrawError| Failure::Internal { message: error.to_string(), seed: None };
+fn write_fidelity_files(folder: &OutputDir, found: &FidelityReport) -> Result<(), Failure> {
     for family in &found.families {
-        let svg = fidelity_plot::svg(family).map_err(defect)?;
-        folder.write(&format!("{}.svg", family.name), svg.as_bytes())?;
-        folder.write(&format!("{}.png", family.name), &fidelity_plot::png(family).map_err(defect)?)?;
+        folder.write_chart(&family.name, &fidelity_plot::svg(family)?, &fidelity_plot::png(family)?)?;
     }
     folder.write("report.txt", fidelity_text::render(found, false).as_bytes())?;
     folder.write("result.json", json::render(found).as_bytes())

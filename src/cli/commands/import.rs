@@ -26,11 +26,8 @@ pub(crate) fn run_import_command(args: &Args, flags: &ImportArgs, terminal: &mut
         OutputFormat::Json => terminal.print(&json::render(&imported.json()))?,
     }
     // Validate after printing: error locations refer to the printed text, which the user may want to fix.
-    match scenario::parse("<imported>", &imported.scenario, &[], None) {
-        Err(refused) => return Err(Failure::Input(format!("{refused:#}"))),
-        Ok(sound) if !sound.warnings.is_empty() => terminal.print_note(&format!("{:#}", sound.warnings)),
-        Ok(_) => {}
-    }
+    let parsed = scenario::parse("<imported>", &imported.scenario, &[], None);
+    terminal.print_warnings(&parsed.map_err(|refused| Failure::Input(format!("{refused:#}")))?);
     let doubtful = imported.counts.guessed + imported.counts.lost + imported.messages.len();
     if flags.strict && doubtful > 0 {
         terminal

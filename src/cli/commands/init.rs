@@ -8,9 +8,9 @@ use rollproof::report::safe::escaped;
 use rollproof::scenario::shipped;
 
 use crate::cli::args::InitArgs;
-use crate::cli::exit::{Exit, Failure, unknown_name_error};
+use crate::cli::exit::{Exit, Failure, escaped_path, unknown_name_help};
 use crate::cli::output::terminal::Terminal;
-use crate::cli::storage::files::{OutputDir, path_is_taken};
+use crate::cli::storage::files::{OutputDir, parent_dir, path_is_taken};
 
 /// The starter scenario, with the most commonly changed keys. `tests/command/cli.rs` checks the claims in its comments.
 const STARTER_SCENARIO_TOML: &str = include_str!("first.toml");
@@ -19,17 +19,10 @@ const STARTER_SCENARIO_TOML: &str = include_str!("first.toml");
 pub(crate) fn run_init_command(options: &InitArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let text = match &options.from {
         None => STARTER_SCENARIO_TOML,
-        Some(name) => match shipped::find(name) {
-            Some(one) => one.text,
-            None => {
-                return Err(unknown_name_error(
-                    "built-in scenario",
-                    name,
-                    shipped::closest_name(name),
-                    "rollproof list scenarios",
-                ));
-            }
-        },
+        Some(name) => shipped::find(name).map(|builtin| builtin.text).ok_or_else(|| {
+            let help = unknown_name_help(shipped::closest_name(name), "rollproof list scenarios");
+            Failure::unknown_name("built-in scenario", name, &help)
+        })?,
     };
     if options.file == Path::new("-") {
         terminal.print(text)?;
@@ -37,7 +30,7 @@ pub(crate) fn run_init_command(options: &InitArgs, terminal: &mut Terminal) -> R
     }
     create_file(&options.file, text)?;
     let run = ["rollproof", "run", &options.file.to_string_lossy()].map(str::to_owned);
-    terminal.print_note(&format!("written: {}", escaped(&options.file.to_string_lossy())));
+    terminal.print_written_path(&options.file);
     terminal.print_note(&format!("next:    {}", escaped(&reproduce(&run))));
     Ok(Exit::Success)
 }
@@ -52,17 +45,16 @@ pub(crate) fn check_not_exists(file: &Path) -> Result<(), Failure> {
         }
         false => ("already exists", "choose another name for the new scenario file, or delete the existing file"),
     };
-    Err(Failure::Input(format!("error: `{}` {what}\n  help: {help}", escaped(&file.to_string_lossy()))))
+    Err(Failure::with_help(&format!("`{}` {what}", escaped_path(file)), help))
 }
 
 /// Creates a file and its parent directories. Never replaces an existing file.
 pub(crate) fn create_file(file: &Path, text: &str) -> Result<(), Failure> {
     check_not_exists(file)?;
-    let shown = file.to_string_lossy();
     let Some(name) = file.file_name().and_then(|name| name.to_str()) else {
-        return Err(Failure::Input(format!("error: `{}` is not a valid file name", escaped(&shown))));
+        return Err(Failure::Input(format!("error: `{}` is not a valid file name", escaped_path(file))));
     };
-    let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let folder = parent_dir(file);
     fs::create_dir_all(folder).map_err(|error| Failure::write_failed(folder, &error))?;
     OutputDir::from_path_unchecked(folder).write_new_file(name, text.as_bytes()).map_err(|failure| match failure {
         // Report the path that the user asked for, not that of the temporary file.

@@ -2,13 +2,13 @@
 
 use std::path::Path;
 
-use rollproof::lab::{LabDefinition, LabGrade, LabGrader, LabGradingError, LabWithDefects, builtin, review};
+use rollproof::lab::{LabDefinition, LabGrade, LabGrader, LabWithDefects, builtin, review};
 use rollproof::report::safe::escaped;
 use rollproof::report::{json, lab_json, lab_text};
 
 use super::{lab_start, lab_status};
 use crate::cli::args::{Args, LabAction, LabArgs, OutputFormat};
-use crate::cli::exit::{Exit, Failure, search_error_to_failure};
+use crate::cli::exit::{Exit, Failure, escaped_path, search_error_to_failure};
 use crate::cli::input::lab_folder;
 use crate::cli::input::student_dir::{self, ClaimedLabIdentity, LAB_HINT_COUNT_FILE};
 use crate::cli::output::terminal::Terminal;
@@ -61,15 +61,13 @@ fn grade_student_dir(
     format: OutputFormat,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
-    let LabToGrade { lab, conflicting_lab_id: other_claim } = select_lab_to_grade(dir, lab_argument)?;
-    let grade = match other_claim {
+    let LabToGrade { lab, conflicting_lab_id } = select_lab_to_grade(dir, lab_argument)?;
+    let grade = match conflicting_lab_id {
         Some(other) => LabGrade::GoalMissed(format!("this directory holds lab {other}, not lab {}", lab.id()).into()),
         None => {
             print_grading_notes(dir, &lab, lab_argument.is_none(), terminal);
             let work = student_dir::read_submission(dir, &lab)?;
-            LabGrader::with_counterexamples(terminal.interrupt().flag())
-                .grade(&lab, &work)
-                .map_err(grading_error_to_cli_failure)?
+            LabGrader::with_counterexamples(terminal.interrupt().flag()).grade(&lab, &work)?
         }
     };
     terminal.print(&match format {
@@ -84,26 +82,16 @@ fn grade_student_dir(
 fn print_grading_notes(dir: &Path, lab: &LabDefinition, is_lab_from_dir: bool, terminal: &Terminal) {
     for file in student_dir::extra_manifests_and_scripts(dir, lab) {
         let editable = lab.files_to_edit().join(" or ");
-        terminal.print_note(&format!(
-            "note: {} is not graded; put your solution in {}",
-            escaped(&file),
-            escaped(&editable)
-        ));
+        let note = format!("note: {file} is not graded; put your solution in {editable}");
+        terminal.print_note(&escaped(&note));
     }
     if let Some(folder) = lab.folder.as_ref().filter(|_| is_lab_from_dir) {
-        terminal.print_note(&format!("note: checking against {}", escaped(&folder.to_string_lossy())));
+        terminal.print_note(&format!("note: checking against {}", escaped_path(folder)));
     }
     let named = lab_folder::file_name(dir).strip_prefix("lab-").and_then(|number| number.parse::<usize>().ok());
     if is_lab_from_dir && named.zip(lab.number).is_some_and(|(named, number)| named != number) {
         terminal
             .print_note(&format!("note: despite its name, this directory holds lab {}; grade it with --lab", lab.id()));
-    }
-}
-
-pub(super) fn grading_error_to_cli_failure(error: LabGradingError) -> Failure {
-    match error {
-        LabGradingError::Invalid(errors) => Failure::Input(errors),
-        LabGradingError::Simulation(failed) => search_error_to_failure(failed),
     }
 }
 
@@ -113,8 +101,8 @@ fn show_hint(
     format: OutputFormat,
     terminal: &mut Terminal,
 ) -> Result<(), Failure> {
-    let LabToGrade { lab, conflicting_lab_id: other_claim } = select_lab_to_grade(dir, lab_argument)?;
-    if let Some(other) = other_claim {
+    let LabToGrade { lab, conflicting_lab_id } = select_lab_to_grade(dir, lab_argument)?;
+    if let Some(other) = conflicting_lab_id {
         return Err(lab_folder::path_error(dir, &format!("holds lab {}", escaped(&other)), "omit --lab"));
     }
     // Repeat the lab exercise's last hint once all its hints have been shown.

@@ -85,14 +85,12 @@ fn plan_student_dir_setup(dir: PathBuf, lab: &LabDefinition) -> Result<StudentDi
         .extend((!lab.questions.is_empty()).then(|| (LAB_ANSWERS_FILE.to_owned(), blank_answers_file(&lab.questions))));
     missing
         .extend((!lab.is_first_edition).then(|| (LAB_ID_FILE.to_owned(), ClaimedLabIdentity::id_file_text_for(&lab))));
-    if is_resumed {
+    let has_same_readme =
+        || lab_folder::read_lab_file(&dir.join(README_FILE), "").ok().as_ref() == missing.get(README_FILE);
+    // A directory whose README is this lab's README was already started, even if its `lab.id` file is missing.
+    if is_resumed || has_same_readme() {
         missing.retain(|name, _| !path_is_taken(&dir.join(name)));
     } else {
-        // If only the `lab.id` file is missing, an unchanged README shows that the directory already holds this lab.
-        let readme = lab_folder::read_lab_file(&dir.join(README_FILE), "").ok();
-        if readme.as_ref() == missing.get(README_FILE) {
-            missing.retain(|name, _| !path_is_taken(&dir.join(name)));
-        }
         ensure_files_do_not_exist(&dir, &missing)?;
     }
     Ok(StudentDirSetup { dir, lab, is_resumed, missing_files: missing })

@@ -14,7 +14,6 @@ use rollproof::lab::{
 use rollproof::prove::SearchFailure;
 use rollproof::report::{class_csv, class_text, json};
 
-use super::lab::grading_error_to_cli_failure;
 use crate::cli::args::OutputFormat;
 use crate::cli::exit::Failure;
 use crate::cli::input::lab_folder::{self, file_name, sorted_visible_paths};
@@ -162,20 +161,16 @@ fn grade_into_status_row(
         Ok(row)
     };
     let invalid = |row: StudentProgressRow, failure: Failure| unchecked(row, first_error_on_one_line(&failure));
-    let claim = match ClaimedLabIdentity::read(folder)
-        .and_then(|claim| claim.ok_or_else(|| student_dir::unidentified_lab_failure(folder)))
-    {
-        Ok(claim) => claim,
+    let claim = match ClaimedLabIdentity::read(folder) {
+        Ok(Some(claim)) => claim,
+        Ok(None) => return invalid(row, student_dir::unidentified_lab_failure(folder)),
         Err(failure) => return invalid(row, failure),
     };
     row.name = Some(claim.lab.clone());
     // Never load the lab definition from a path given in the student's directory, because the student could have
     // written it.
-    let Some(lab) = teacher_labs
-        .iter()
-        .find_map(|lab| claim.definition_if_same_lab(lab))
-        .or_else(|| claim.builtin_lab_definition())
-    else {
+    let teachers_lab = teacher_labs.iter().find_map(|lab| claim.definition_if_same_lab(lab));
+    let Some(lab) = teachers_lab.or_else(|| claim.builtin_lab_definition()) else {
         return unchecked(row, format!("pass the folder of lab {} with --lab", claim.lab));
     };
     (row.progress.lab, row.progress.hints) = (lab.number, student_dir::hints_used(folder, &lab));
@@ -185,10 +180,8 @@ fn grade_into_status_row(
             row.progress.state = if grade.passed() { LabState::Passed } else { LabState::Open };
             Ok(row)
         }
-        Ok(Err(stopped @ LabGradingError::Simulation(SearchFailure::Stopped))) => {
-            Err(grading_error_to_cli_failure(stopped))
-        }
-        Ok(Err(ungraded)) => invalid(row, grading_error_to_cli_failure(ungraded)),
+        Ok(Err(stopped @ LabGradingError::Simulation(SearchFailure::Stopped))) => Err(stopped.into()),
+        Ok(Err(ungraded)) => invalid(row, ungraded.into()),
         Err(failure) => invalid(row, failure),
     }
 }

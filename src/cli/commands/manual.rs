@@ -22,14 +22,10 @@ pub(crate) fn print_man_page(subcommand: Option<&str>, terminal: &mut Terminal) 
     all.build();
     let command = match subcommand {
         None => all,
-        Some(name) => match all.find_subcommand(name) {
-            Some(found) => found.clone(),
-            None => {
-                let names = all.get_subcommands().map(clap::Command::get_name).collect_vec();
-                let help = format!("valid commands: {}", names.join(", "));
-                return Err(Failure::unknown_name("command", name, &help));
-            }
-        },
+        Some(name) => all.find_subcommand(name).cloned().ok_or_else(|| {
+            let names = all.get_subcommands().map(clap::Command::get_name).collect_vec();
+            Failure::unknown_name("command", name, &format!("valid commands: {}", names.join(", ")))
+        })?,
     };
     let mut page = Vec::new();
     Man::new(command).render(&mut page).map_err(|error| Failure::write_failed("<stdout>", &error))?;

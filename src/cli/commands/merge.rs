@@ -8,11 +8,11 @@ use crate::base::Collect;
 use rollproof::report::formats::reproduce;
 use rollproof::report::safe::escaped;
 
-use super::compare::run_compare_with_shard_results;
-use super::prove::run_prove_with_shard_results;
+use super::compare::run_compare_command;
+use super::prove::run_prove_command;
 use crate::cli::args::{Args, Command, MergeArgs};
 use crate::cli::environment::parse_args_ignoring_env;
-use crate::cli::exit::{Exit, Failure};
+use crate::cli::exit::{Exit, Failure, escaped_path};
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::shard::{
     self, CompletedShard, MergedShards, SHARD_METADATA_FILE, describe_shard_options_difference,
@@ -23,9 +23,7 @@ pub(crate) fn run_merge_command(args: &Args, options: &MergeArgs, terminal: &mut
     let parts = shard::find_completed_shards(&options.parts)?;
     let Some(first) = parts.first() else {
         let help = "pass the --out directories of `rollproof prove --shard K/N` or `rollproof compare --shard K/N`";
-        return Err(Failure::Input(format!(
-            "error: no completed shard found in the given directories\n  help: {help}"
-        )));
+        return Err(Failure::with_help("no completed shard found in the given directories", help));
     };
     if let Some(other) =
         parts.iter().find(|part| part.request_key != first.request_key || part.metadata.of != first.metadata.of)
@@ -39,11 +37,9 @@ pub(crate) fn run_merge_command(args: &Args, options: &MergeArgs, terminal: &mut
     words.extend(["--out".to_owned(), options.out.to_string_lossy().into_owned()]);
     words.extend(options.jobs.map(|jobs| format!("--jobs={jobs}")));
     match parse_args_ignoring_env(words).map(|stored| stored.command) {
-        Ok(Command::Prove(prove)) => {
-            run_prove_with_shard_results(args, &prove, Some(MergedShards::merge(&parts)?), terminal)
-        }
+        Ok(Command::Prove(prove)) => run_prove_command(args, &prove, Some(MergedShards::merge(&parts)?), terminal),
         Ok(Command::Compare(compare)) => {
-            run_compare_with_shard_results(args, &compare, Some(MergedShards::merge(&parts)?), terminal)
+            run_compare_command(args, &compare, Some(MergedShards::merge(&parts)?), terminal)
         }
         Ok(_) | Err(_) => Err(shard::damaged_shard_error(&first.folder.join(SHARD_METADATA_FILE))),
     }
@@ -74,7 +70,7 @@ fn shard_mismatch_message(first: &CompletedShard, other: &CompletedShard) -> Str
     format!(
         "error: cannot merge shards `{}` and `{}`: {why}\n  help: all shards must use the same scenario, options, \
          shard count and rollproof version",
-        escaped(&first.folder.to_string_lossy()),
-        escaped(&other.folder.to_string_lossy()),
+        escaped_path(&first.folder),
+        escaped_path(&other.folder),
     )
 }

@@ -13,8 +13,8 @@ use rollproof::scenario::Scenario;
 
 use crate::cli::args::ScenarioArgs;
 use crate::cli::exit::{Failure, search_error_to_failure};
-use crate::cli::input::plan::{ImportedManifests, ScenarioSource};
-use crate::cli::storage::files::OutputDir;
+use crate::cli::input::source::{ImportedManifests, ScenarioSource};
+use crate::cli::storage::files::{OutputDir, parent_dir};
 
 /// If applying a patch takes more kubectl commands than this, the command that runs the patch's script is printed
 /// instead.
@@ -125,10 +125,8 @@ pub(crate) fn instructions_to_apply_patch(
     if scenario_args.sources.render && directory.is_some_and(|it| it.join("Chart.yaml").is_file()) {
         // Helm charts are rendered with a placeholder release name, so the patch's object names would not match the
         // real release.
-        return vec![PatchProcedure::new(
-            "Copy the changes into the chart's values or templates, and run `helm upgrade`.",
-            Vec::new(),
-        )];
+        let instruction = "Copy the changes into the chart's values or templates, and run `helm upgrade`.";
+        return vec![PatchProcedure::new(instruction, Vec::new())];
     }
     match steps_to_create_kustomization(patch.sources(), folder) {
         Some(procedure) => {
@@ -144,13 +142,8 @@ pub(crate) fn instructions_to_apply_patch(
 /// Returns the parent directory if `path` is a kustomization file or `Chart.yaml`, and `path` itself in all other
 /// cases.
 fn kustomization_or_chart_dir(path: &Path) -> &Path {
-    match path
-        .parent()
-        .filter(|_| KUSTOMIZATION_FILE_NAMES.iter().chain(&["Chart.yaml"]).any(|name| path.ends_with(name)))
-    {
-        Some(parent) if parent.as_os_str().is_empty() => Path::new("."),
-        parent => parent.unwrap_or(path),
-    }
+    let is_root_file = KUSTOMIZATION_FILE_NAMES.iter().chain(&["Chart.yaml"]).any(|name| path.ends_with(name));
+    if is_root_file { parent_dir(path) } else { path }
 }
 
 /// Returns the steps that add the patch to the kustomization in `directory`. The steps create a new overlay instead if
@@ -169,10 +162,8 @@ fn steps_to_patch_kustomization(directory: &Path, patch_dir: &Path, is_rendered:
     };
     if !(is_rendered && text.lines().any(overrides)) {
         let enter = (directory != Path::new(".")).then(|| command_words("cd", [directory]));
-        return Some(PatchProcedure::new(
-            "Add the patch to your kustomization, and apply it:",
-            enter.into_iter().chain(add(&base)).collect_vec(),
-        ));
+        let commands = enter.into_iter().chain(add(&base)).collect_vec();
+        return Some(PatchProcedure::new("Add the patch to your kustomization, and apply it:", commands));
     }
     let name = base.file_name()?.to_string_lossy();
     let mut overlays = (1..).map(|number| base.with_file_name(format!("{name}-patched{}", "-new".repeat(number - 1))));

@@ -15,7 +15,7 @@ use rollproof::prove::{
 };
 use rollproof::report::formats::{self, RenderedResult, ResultOrigin};
 use rollproof::report::safe::escaped;
-use rollproof::report::sweep_plot::{DrawError, SweepCharts};
+use rollproof::report::sweep_plot::SweepCharts;
 use rollproof::report::text::Style;
 use rollproof::report::{json, prove_text, quiet_plot, risk_plot};
 use rollproof::scenario::{self, Scenario};
@@ -24,15 +24,15 @@ use serde_json::json;
 
 use super::advise;
 use crate::cli::args::{Args, OutputFormat, ProveArgs};
-use crate::cli::exit::{Exit, Failure};
-use crate::cli::input::plan::{self, load_scenario};
+use crate::cli::exit::{Exit, Failure, unknown_name_help};
+use crate::cli::input::source::{self, load_scenario};
 use crate::cli::output::progress::StageProgress;
 use crate::cli::output::result;
 use crate::cli::output::stages::{ProofProgressTotals, RefutationNotifyingJournal};
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::{OutputDir, write_extra_formats};
 use crate::cli::storage::journal::{FileJournal, StoredRunBatch};
-use crate::cli::storage::shard::{self, MergedShards};
+use crate::cli::storage::shard::{self, MergedShards, ResumableSearch};
 use crate::cli::storage::{baseline, index};
 
 const COUNTEREXAMPLE_FILE: &str = "counterexample.toml";
@@ -40,12 +40,8 @@ const COUNTEREXAMPLE_FILE: &str = "counterexample.toml";
 /// How often a running `rollproof prove` checks its wall-clock time budget and the Ctrl-C flag.
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-pub(crate) fn run_prove_command(args: &Args, options: &ProveArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
-    run_prove_with_shard_results(args, options, None, terminal)
-}
-
 /// Runs `rollproof prove`, reusing the runs in `merged_shards`, which separate `--shard` processes computed.
-pub(crate) fn run_prove_with_shard_results(
+pub(crate) fn run_prove_command(
     args: &Args,
     options: &ProveArgs,
     merged_shards: Option<MergedShards<StoredRunBatch>>,
@@ -54,36 +50,29 @@ pub(crate) fn run_prove_with_shard_results(
     let ask = proof_request_from_flags(options)?;
     let plan = match &merged_shards {
         Some(merged_shards) => merged_shards.base_scenario_and_variants()?.0,
-        None => load_scenario(&options.plan, terminal)?,
+        None => load_scenario(&options.input, terminal)?,
     };
-    if !plan.warnings.is_empty() {
-        terminal.print_note(&format!("{:#}", plan.warnings));
-    }
+    terminal.print_warnings(&plan);
     baseline::check_baseline_usable(options, &plan, &ask)?;
-    let question = proof_identity_json(&plan, &ask, search_mode_from_flags(options));
     // Disable screening with a sample of the faults: a baseline must list every failure, and shards are meant to split
     // a full search.
     let is_full = options.full_search || options.baseline.is_some() || merged_shards.is_some();
     let screening = if is_full { FaultSampleScreening::Disabled } else { FaultSampleScreening::Allowed };
-    let found = merged_shards.map(|merged_shards| merged_shards.into_results(&question, terminal)).transpose()?;
-    let name = format!("prove-{}", &blake3::hash(question.as_bytes()).to_hex()[..8]);
-    let name = shard::dir_name_with_shard_suffix(name, options.shard);
-    let folder = OutputDir::create_for_proof_or_comparison(&options.out, &plan.name, &plan.hash, &name);
-    let mut journal = FileJournal::open(folder.as_ref().map(OutputDir::path), &question, options.shard.is_some())?;
-    result::warn_if_result_unwritable(terminal, journal.ensure_writes_succeeded());
-    journal.set_shard_results(found.unwrap_or_default());
-    if journal.restored_entry_count() > 0 {
-        terminal.print_note(&format!(
-            "resuming an earlier proof; batches of runs already completed: {}",
-            journal.restored_entry_count()
-        ));
-    }
+    let search = ResumableSearch {
+        command: "prove",
+        request_key: &proof_identity_json(&plan, &ask, search_mode_from_flags(options)),
+        scenario: &plan,
+        out: &options.out,
+        shard: options.shard,
+        resume_note: "resuming an earlier proof; batches of runs already completed",
+    };
+    let (folder, mut journal) = search.open(merged_shards, terminal)?;
     let folder = folder.and_then(|folder| {
-        folder.write(plan::SAVED_SCENARIO_FILE, scenario::document(&plan).as_bytes()).map(|()| folder)
+        folder.write(source::SAVED_SCENARIO_FILE, scenario::document(&plan).as_bytes()).map(|()| folder)
     });
     let mut proof = run_proof_search(&plan, &ask, options, screening, terminal, &mut journal)?;
     if let Some(part) = options.shard {
-        let words = prove_command_line(&plan::input_and_override_args(&options.plan), options);
+        let words = prove_command_line(&source::input_and_override_args(&options.input), options);
         let done = format!("{} batches of runs", proof.batches.len());
         return shard::finish_shard(&folder?, &shard::ShardMetadata::new(part, words, &[&plan]), &done, terminal);
     }
@@ -103,7 +92,7 @@ pub(crate) fn run_prove_with_shard_results(
     let style = Style { color: terminal.uses_color(), command: written.clone().unwrap_or_default() };
     let judge = if options.update_baseline { baseline::update_baseline } else { baseline::compare_with_baseline };
     let judged = written.and_then(|_| options.baseline.as_ref().map(|file| judge(file, &proof)).transpose());
-    let page = |on: &Terminal| prove_text::render_within(&proof, &style, on.columns().unwrap_or(80));
+    let page = |on: &Terminal| prove_text::render_within(&proof, &style, on.color_and_width().columns);
     result::print_result(args, terminal, &proof, page, judged.as_ref().map(drop).map_err(Failure::clone))?;
     let Some(judged) = judged? else { return Ok(proof.verdict.into()) };
     for line in &judged.lines {
@@ -125,35 +114,32 @@ fn write_result_dir(
     terminal: &Terminal,
 ) -> Result<Vec<String>, Failure> {
     folder.write("certificate.json", json::render(&CertificateFile::new(scenario, request, proof)).as_bytes())?;
-    let words = plan::scenario_args_to_reproduce(&options.plan, folder);
+    let words = source::scenario_args_to_reproduce(&options.input, folder);
     let origin = ResultOrigin {
-        path: &plan::scenario_path_for_reports(&options.plan, folder),
+        path: &source::scenario_path_for_reports(&options.input, folder),
         command: &formats::reproduce(&prove_command_line(&words, options)),
     };
     write_extra_formats(folder, &options.write, RenderedResult::Proof(proof), origin)?;
     let plain = Style { color: false, command: replay_command(folder, proof) };
     write_proof_reports(folder, proof, &plain)?;
     index::update_results_index(&options.out)?;
-    terminal.print_note(&format!("written: {}", escaped(&folder.path().to_string_lossy())));
+    terminal.print_written_path(folder.path());
     Ok(plain.command)
 }
 
-fn unknown_name_failure(error: &dyn std::fmt::Display, suggestion: Option<&str>, list_category: &str) -> Failure {
-    let help = suggestion.map_or_else(
-        || format!("run `rollproof list {list_category}` to see the valid names"),
-        |name| format!("did you mean `{name}`?"),
-    );
-    Failure::Input(format!("error: {}\n  help: {help}", escaped(&error.to_string())))
+fn unknown_name_failure(error: &dyn std::fmt::Display, nearest: Option<&str>, list_command: &str) -> Failure {
+    Failure::with_help(&escaped(&error.to_string()), &unknown_name_help(nearest, list_command))
 }
 
 /// Resolves the values of `--kinds`, each a fault kind or a named set of them, to fault kinds.
 pub(crate) fn parse_fault_kinds(names: &[String]) -> Result<Vec<&'static FaultEntry>, Failure> {
-    ask::kinds(names).map_err(|error| unknown_name_failure(&error, error.nearest, "faults"))
+    ask::kinds(names).map_err(|error| unknown_name_failure(&error, error.nearest, "rollproof list faults"))
 }
 
 /// Resolves the names of `--invariants`. `None` if none is given, which selects those in the scenario's pass criteria.
 pub(crate) fn parse_invariant_names(names: &[String]) -> Result<Option<Vec<&'static str>>, Failure> {
-    let laws = ask::laws(names).map_err(|error| unknown_name_failure(&error, error.nearest, "invariants"))?;
+    let laws =
+        ask::laws(names).map_err(|error| unknown_name_failure(&error, error.nearest, "rollproof list invariants"))?;
     Ok((!laws.is_empty()).then_some(laws))
 }
 
@@ -288,18 +274,14 @@ fn write_proof_reports(folder: &OutputDir, proof: &Proof, style: &Style) -> Resu
         folder.write(COUNTEREXAMPLE_FILE, found.scenario.as_bytes())?;
     }
     folder.write("report.txt", prove_text::render(proof, style).as_bytes())?;
-    let defect = |error: DrawError| Failure::Internal { message: error.to_string(), seed: None };
     if !proof.quiet_day.is_empty() {
-        folder.write("ordinary-day.svg", quiet_plot::svg(proof).map_err(defect)?.as_bytes())?;
-        folder.write("ordinary-day.png", &quiet_plot::png(proof).map_err(defect)?)?;
+        folder.write_chart("ordinary-day", &quiet_plot::svg(proof)?, &quiet_plot::png(proof)?)?;
     }
     if risk_plot::has_marks(proof) {
-        folder.write("risk.svg", risk_plot::svg(proof).map_err(defect)?.as_bytes())?;
-        folder.write("risk.png", &risk_plot::png(proof).map_err(defect)?)?;
+        folder.write_chart("risk", &risk_plot::svg(proof)?, &risk_plot::png(proof)?)?;
     }
     if let Some(pictures) = SweepCharts::of_proof(proof) {
-        folder.write("sweep.svg", pictures.svg().map_err(defect)?.as_bytes())?;
-        folder.write("sweep.png", &pictures.png().map_err(defect)?)?;
+        folder.write_chart("sweep", &pictures.svg()?, &pictures.png()?)?;
     }
     folder.write("result.json", json::render(proof).as_bytes())
 }

@@ -1,22 +1,20 @@
 //! `rollproof rare`: estimates the probability of a failure that is too rare for plain random sampling.
 
+use rollproof::prove::NoJournal;
 use rollproof::prove::rare::{RareEvent, RareEventError, RareEventOptions, estimate, has_rates};
-use rollproof::prove::{ExecOptions, NoJournal};
 use rollproof::report::safe::escaped;
 use rollproof::report::{json, rare_text};
 
 use crate::cli::args::{Args, OutputFormat, RareArgs};
 use crate::cli::exit::{Exit, Failure, search_error_to_failure};
-use crate::cli::input::plan::load_scenario;
-use crate::cli::output::progress::StageProgress;
+use crate::cli::input::source::load_scenario;
+use crate::cli::output::progress::with_progress_bar;
 use crate::cli::output::terminal::Terminal;
 
 /// Estimates the probability of the requested failure and prints the result.
 pub(crate) fn estimate_rare_failure(args: &Args, options: &RareArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
-    let plan = load_scenario(&options.plan, terminal)?;
-    if !plan.warnings.is_empty() {
-        terminal.print_note(&format!("{:#}", plan.warnings));
-    }
+    let plan = load_scenario(&options.input, terminal)?;
+    terminal.print_warnings(&plan);
     if let Some(gap) = plan.gaps.iter().find(|gap| !gap.accepted) {
         return Err(Failure::Inconclusive(format!(
             "part of the input is not simulated: {}; fix it, or ignore it with --accept {}",
@@ -33,24 +31,17 @@ pub(crate) fn estimate_rare_failure(args: &Args, options: &RareArgs, terminal: &
                 "use --of ready:NAME to estimate the probability that workload NAME has no Ready pod".to_owned()
             }
         };
-        Failure::Input(format!("error: {}\n  help: {help}", escaped(&none.to_string())))
+        Failure::with_help(&escaped(&none.to_string()), &help)
     })?;
     if !has_rates(&plan) {
         let help = "add a [[fault]] with a mean time between failures, such as target = \"each\", every = \"90d\"";
-        return Err(Failure::Input(format!(
-            "error: `rare` needs a randomly recurring fault, but no fault in this scenario sets `every`\n  help: \
-             {help}"
-        )));
+        let message = "`rare` needs a randomly recurring fault, but no fault in this scenario sets `every`";
+        return Err(Failure::with_help(message, help));
     }
     let RareArgs { effort, replicates, confidence, bound, .. } = *options;
     let ask = RareEventOptions { distance, effort, replicates, confidence, bound };
-    let progress = StageProgress::new(terminal.shows_progress());
-    let told = |what: &str, done, of| progress.set_stage_progress(what, done, of);
-    let stop = terminal.interrupt().flag();
-    let jobs = options.jobs.unwrap_or_default() as usize;
-    let mut work = ExecOptions { jobs, progress: &told, stop, over: &|| false, journal: &mut NoJournal };
-    let estimated = estimate(&plan, &ask, &mut work).map_err(search_error_to_failure)?;
-    drop(progress);
+    let estimated = with_progress_bar(terminal, options.jobs, &mut NoJournal, |work| estimate(&plan, &ask, work))
+        .map_err(search_error_to_failure)?;
     match args.output {
         OutputFormat::Json => terminal.print(&json::render(&estimated))?,
         OutputFormat::Text => {

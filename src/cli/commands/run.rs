@@ -1,18 +1,17 @@
 //! `rollproof run`: simulates a scenario with one seed, and writes the report and result directory.
 
-use rollproof::report::figures::clock;
 use rollproof::report::formats::{RenderedResult, ResultOrigin, reproduce};
+use rollproof::report::safe::escaped;
 use rollproof::report::text::{ReportDestination, Style};
 use rollproof::report::{json, text, timeline};
 use rollproof::scenario::Scenario;
 use rollproof::sim::outcome::Verdict;
-use rollproof::world::cluster::begin::UnschedulableAtStart;
 use rollproof::{scenario, sim};
 
 use super::advise;
 use crate::cli::args::{Args, RunArgs};
-use crate::cli::exit::{Exit, Failure};
-use crate::cli::input::plan::{self, load_scenario};
+use crate::cli::exit::{Exit, Failure, single_run_error_to_failure};
+use crate::cli::input::source::{self, load_scenario};
 use crate::cli::output::progress::RunSpinner;
 use crate::cli::output::result;
 use crate::cli::output::terminal::Terminal;
@@ -27,21 +26,12 @@ pub(crate) fn simulate_and_report_one_seed(
     run: &RunArgs,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
-    let plan = load_scenario(&run.plan, terminal)?;
-    if !plan.warnings.is_empty() {
-        terminal.print_note(&format!("{:#}", plan.warnings));
-    }
+    let plan = load_scenario(&run.input, terminal)?;
+    terminal.print_warnings(&plan);
     if args.verbose {
-        terminal.print_note(&format!(
-            "scenario {} {}, seed {}",
-            escape_for_terminal(&plan.name),
-            escape_for_terminal(&plan.hash),
-            run.seed
-        ));
-        terminal.print_note(&format!(
-            "threads: 1 ({} requested; a single run always uses one thread)",
-            run.jobs.unwrap_or(1)
-        ));
+        terminal.print_note(&format!("scenario {} {}, seed {}", escaped(&plan.name), escaped(&plan.hash), run.seed));
+        let jobs = run.jobs.unwrap_or(1);
+        terminal.print_note(&format!("threads: 1 ({jobs} requested; a single run always uses one thread)"));
     }
     let pods: u64 = plan.spec.apps.iter().map(|app| u64::from(app.replicas)).sum();
     let trace = pods <= MAX_PODS_FOR_TRACING || !run.write.is_empty();
@@ -60,7 +50,7 @@ pub(crate) fn simulate_and_report_one_seed(
         .run_with_observers(run.seed, watch, &stage)
         .map_err(|error| single_run_error_to_failure(&error, run.seed))?;
     if finished.outcome.verdict == Verdict::Refuted {
-        finished.outcome.next_command = advise::suggested_advise_command_line(&run.plan);
+        finished.outcome.next_command = advise::suggested_advise_command_line(&run.input);
         finished.outcome.next =
             vec![format!("Test and write the fixes: {}", reproduce(&finished.outcome.next_command))];
     }
@@ -70,15 +60,12 @@ pub(crate) fn simulate_and_report_one_seed(
         .clone()
         .ok()
         .flatten()
-        .unwrap_or_else(|| run_command_line(&plan::input_and_override_args(&run.plan), run.seed));
+        .unwrap_or_else(|| run_command_line(&source::input_and_override_args(&run.input), run.seed));
     if args.verbose {
         let outcome = &finished.outcome;
         terminal.print_note(&format!("simulated {} events; run digest {}", outcome.events, outcome.digest));
     }
-    let style = Style { color: terminal.uses_color(), command };
-    let page = |on: &Terminal| {
-        text::render_for(&finished.outcome, finished.trace.as_ref(), &style, on.window_width_report_layout())
-    };
+    let page = |terminal: &Terminal| result::render_run_report(terminal, &finished, command);
     result::print_result(args, terminal, &finished.outcome, page, written.map(drop))?;
     Ok(finished.outcome.verdict.into())
 }
@@ -91,51 +78,30 @@ fn write_result_dir(
     terminal: &Terminal,
 ) -> Result<Vec<String>, Failure> {
     let folder = OutputDir::create_for_run(&run.out, &scenario.name, &scenario.hash, run.seed)?;
-    let words = plan::scenario_args_to_reproduce(&run.plan, &folder);
+    let words = source::scenario_args_to_reproduce(&run.input, &folder);
     let command = run_command_line(&words, run.seed);
     let origin =
-        ResultOrigin { path: &plan::scenario_path_for_reports(&run.plan, &folder), command: &reproduce(&command) };
+        ResultOrigin { path: &source::scenario_path_for_reports(&run.input, &folder), command: &reproduce(&command) };
     write_extra_formats(&folder, &run.write, RenderedResult::Run(&finished.outcome, finished.trace.as_ref()), origin)?;
     write_run_reports(&folder, finished, &scenario::document(scenario))?;
     index::update_results_index(&run.out)?;
-    terminal.print_note(&format!("written: {}", escape_for_terminal(&folder.path().to_string_lossy())));
+    terminal.print_written_path(folder.path());
     Ok(command)
-}
-
-/// Converts a simulation error. A cluster that never became healthy is an input error; a failed self-check is a bug.
-pub(crate) fn single_run_error_to_failure(error: &sim::RunError, seed: u64) -> Failure {
-    match error {
-        sim::RunError::NeverHealthy(_) => {
-            let why = error.to_string();
-            Failure::Input(format!(
-                "error: {}\n  help: {}",
-                escape_for_terminal(&why),
-                UnschedulableAtStart::fix_for(&why)
-            ))
-        }
-        sim::RunError::Stopped { at } => {
-            let at = clock(at.secs_f64());
-            Failure::Interrupted(format!(
-                "the run with seed {seed} stopped at simulated time {at}; no files were written"
-            ))
-        }
-        sim::RunError::Broken { .. } => Failure::Internal { message: error.to_string(), seed: Some(seed) },
-    }
 }
 
 /// Writes the scenario, report and timeline. `result.json` comes last, so that it exists only if all other files do.
 fn write_run_reports(folder: &OutputDir, finished: &sim::FinishedRun, document: &str) -> Result<(), Failure> {
-    folder.write(plan::SAVED_SCENARIO_FILE, document.as_bytes())?;
+    folder.write(source::SAVED_SCENARIO_FILE, document.as_bytes())?;
     let (outcome, trace) = (&finished.outcome, finished.trace.as_ref());
     // The report's command refers to the saved scenario, so it still works if the result directory is moved.
-    let beside = run_command_line(&[plan::SAVED_SCENARIO_FILE.to_owned()], outcome.seed);
+    let beside = run_command_line(&[source::SAVED_SCENARIO_FILE.to_owned()], outcome.seed);
     let page = text::render_for(outcome, trace, &Style { color: false, command: beside }, ReportDestination::File);
     folder.write("report.txt", page.as_bytes())?;
     if let Some(trace) = trace {
         let defect =
             |error: timeline::DrawError| Failure::Internal { message: error.to_string(), seed: Some(outcome.seed) };
-        folder.write("timeline.svg", timeline::svg(outcome, trace).map_err(defect)?.as_bytes())?;
-        folder.write("timeline.png", &timeline::png(outcome, trace).map_err(defect)?)?;
+        let svg = timeline::svg(outcome, trace).map_err(defect)?;
+        folder.write_chart("timeline", &svg, &timeline::png(outcome, trace).map_err(defect)?)?;
     }
     folder.write("result.json", json::render(outcome).as_bytes())
 }
@@ -144,10 +110,6 @@ fn write_run_reports(folder: &OutputDir, finished: &sim::FinishedRun, document: 
 fn run_command_line(scenario_args: &[String], seed: u64) -> Vec<String> {
     let (start, seed) = (["rollproof", "run"].map(str::to_owned), ["--seed".to_owned(), seed.to_string()]);
     [&start, scenario_args, &seed].concat()
-}
-
-fn escape_for_terminal(text: &str) -> std::borrow::Cow<'_, str> {
-    rollproof::report::safe::escaped(text)
 }
 
 #[cfg(test)]
@@ -178,10 +140,8 @@ mod tests {
                 accept: Vec::new(),
                 strict: false,
             };
-            run_command_line(
-                &plan::scenario_args_to_reproduce(&plan, &OutputDir::from_path_unchecked("out/x".as_ref())),
-                7,
-            )
+            let folder = OutputDir::from_path_unchecked("out/x".as_ref());
+            run_command_line(&source::scenario_args_to_reproduce(&plan, &folder), 7)
         };
         let start = ["rollproof", "run", "my plan.toml", "--set", "app.web.replicas=3", "--strategy", "kops"];
         assert_eq!(plan("my plan.toml"), [&start[..], &["--seed", "7"]].concat());

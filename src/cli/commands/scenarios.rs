@@ -10,7 +10,7 @@ use rollproof::report::safe::{escaped, wrapped};
 use rollproof::scenario::shipped;
 
 use crate::cli::commands::catalogue::{ListEntry, format_entries};
-use crate::cli::input::plan::ScenarioSource;
+use crate::cli::input::source::ScenarioSource;
 
 /// One entry for each top-level scenario, and one for each subdirectory of scenarios.
 pub(crate) fn scenario_list_entries(columns: usize) -> Vec<ListEntry> {

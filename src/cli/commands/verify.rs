@@ -17,11 +17,8 @@ use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::read_text;
 
 pub(crate) fn run_verify_command(args: &Args, options: &VerifyArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
-    let name = options.certificate.to_string_lossy().into_owned();
-    let unusable = |why: String| {
-        let help = "pass a certificate.json written by `rollproof prove` with this version of rollproof";
-        Failure::Input(format!("error: `{}`: {}\n  help: {help}", escaped(&name), escaped(&why)))
-    };
+    let help = "pass a certificate.json written by `rollproof prove` with this version of rollproof";
+    let unusable = |why: String| Failure::unusable_path(&options.certificate, &why, help);
     let text = read_text(&options.certificate).map_err(unusable)?;
     let file = CertificateFile::from_json(&text).map_err(|error| unusable(error.to_string()))?;
     let (plan, ask) =
@@ -57,11 +54,8 @@ fn verification_summary(certificate: &Certificate, scenario: &str, checked: &Ver
     let how = match checked.method {
         VerificationMethod::Hash => "no runs were repeated".to_owned(),
         VerificationMethod::RepeatedRuns => {
-            format!(
-                "repeated {} of {} batches, {runs}",
-                format_count(checked.batches),
-                format_count(certificate.batches.len() as u64)
-            )
+            let total = format_count(certificate.batches.len() as u64);
+            format!("repeated {} of {total} batches, {runs}", format_count(checked.batches))
         }
         VerificationMethod::NewProof => format!(
             "created with model version {}, so the proof was repeated with version {MODEL_VERSION}: {runs}",

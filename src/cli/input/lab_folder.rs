@@ -11,8 +11,8 @@ use rollproof::lab::{
 };
 use rollproof::report::safe::escaped;
 
-use crate::cli::exit::Failure;
-use crate::cli::storage::files::read_text;
+use crate::cli::exit::{Failure, escaped_path};
+use crate::cli::storage::files::{parent_dir, read_text};
 
 /// Maximum size of one file of a lab exercise, in bytes. The built-in labs need about 3 KiB.
 const MAX_LAB_FILE_BYTES: u64 = 128 << 10;
@@ -21,13 +21,12 @@ const LAB_FOLDER_FORMAT_HELP: &str = "`rollproof guide writing-labs` describes a
 
 /// An input error about a path. `message` continues the sentence that the path begins.
 pub(crate) fn path_error(path: &Path, message: &str, help: &str) -> Failure {
-    Failure::Input(format!("error: `{}` {message}\n  help: {help}", escaped(&path.to_string_lossy())))
+    Failure::with_help(&format!("`{}` {message}", escaped_path(path)), help)
 }
 
 pub(crate) fn builtin_lab_by_number(number: usize) -> Result<&'static LabDefinition, Failure> {
-    builtin::find_lab_by_number(number).ok_or_else(|| {
-        Failure::Input(format!("error: there is no lab {number}\n  help: run `rollproof lab` to list the labs"))
-    })
+    let unknown = || Failure::with_help(&format!("there is no lab {number}"), "run `rollproof lab` to list the labs");
+    builtin::find_lab_by_number(number).ok_or_else(unknown)
 }
 
 /// Returns the labs that an argument names: a number, a range such as `1-7`, `all`, a lab folder or a folder of those.
@@ -42,8 +41,7 @@ pub(crate) fn labs_named_by(argument: &Path) -> Result<Vec<LabDefinition>, Failu
         return Ok(builtin::all_labs().to_vec());
     }
     if argument.ends_with(LAB_SETTINGS_FILE) {
-        let folder = argument.parent().filter(|parent| *parent != Path::new("")).unwrap_or(Path::new("."));
-        return Ok(vec![load_lab_folder(folder)?]);
+        return Ok(vec![load_lab_folder(parent_dir(argument))?]);
     }
     if is_lab_folder(argument) {
         return Ok(vec![load_lab_folder(argument)?]);
@@ -52,11 +50,8 @@ pub(crate) fn labs_named_by(argument: &Path) -> Result<Vec<LabDefinition>, Failu
     let labs = all_or_errors(inside.iter().filter(|path| is_lab_folder(path)).map(|path| load_lab_folder(path)))?;
     if labs.is_empty() {
         let help = format!("`rollproof lab` lists the numbers, and\n        {LAB_FOLDER_FORMAT_HELP}");
-        return Err(path_error(
-            argument,
-            &format!("is neither a lab number nor a folder with a {LAB_SETTINGS_FILE}"),
-            &help,
-        ));
+        let message = format!("is neither a lab number nor a folder with a {LAB_SETTINGS_FILE}");
+        return Err(path_error(argument, &message, &help));
     }
     ensure_distinct_lab_names(&labs).map(|()| labs)
 }
@@ -72,7 +67,7 @@ pub(crate) fn ensure_distinct_lab_names(labs: &[LabDefinition]) -> Result<(), Fa
     let mut names = std::collections::BTreeSet::new();
     labs.iter().find(|lab| !names.insert(&lab.name)).map_or(Ok(()), |lab| {
         let help = format!("give each lab its own `name` in {LAB_SETTINGS_FILE}");
-        Err(Failure::Input(format!("error: two labs have the name `{}`\n  help: {help}", lab.name)))
+        Err(Failure::with_help(&format!("two labs have the name `{}`", lab.name), &help))
     })
 }
 
@@ -108,21 +103,14 @@ pub(crate) fn read_lab_file(path: &Path, help: &str) -> Result<String, Failure> 
         return Err(cannot_read_failure(path, "not a regular file", help));
     }
     if metadata.len() > MAX_LAB_FILE_BYTES {
-        return Err(cannot_read_failure(
-            path,
-            &format!("a lab's files may have up to {} KiB", MAX_LAB_FILE_BYTES >> 10),
-            help,
-        ));
+        let why = format!("a lab's files may have up to {} KiB", MAX_LAB_FILE_BYTES >> 10);
+        return Err(cannot_read_failure(path, &why, help));
     }
     read_text(path).map(|text| lab::unix_newlines(&text)).map_err(|why| cannot_read_failure(path, &why, help))
 }
 
 fn cannot_read_failure(path: &Path, why: &str, help: &str) -> Failure {
-    Failure::Input(format!(
-        "error: cannot read `{}`: {}\n  help: {help}",
-        escaped(&path.to_string_lossy()),
-        escaped(why)
-    ))
+    Failure::with_help(&format!("cannot read `{}`: {}", escaped_path(path), escaped(why)), help)
 }
 
 /// Lists a directory in name order, without hidden entries.

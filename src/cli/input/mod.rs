@@ -2,7 +2,7 @@
 
 pub(super) mod lab_folder;
 pub(super) mod manifests;
-pub(super) mod plan;
 pub(super) mod runbook;
+pub(super) mod source;
 pub(super) mod stdin;
 pub(super) mod student_dir;

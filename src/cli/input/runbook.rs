@@ -11,10 +11,8 @@ use crate::cli::exit::Failure;
 pub(crate) fn read_file_or_builtin(path: &Path) -> Result<RunbookFile, Failure> {
     let built_in = path.to_str().filter(|_| !path.is_file()).and_then(shipped::find_runbook);
     if let Some(runbook) = built_in {
-        return Ok(RunbookFile {
-            name: format!("scenarios/runbooks/{}.sh", runbook.name),
-            text: runbook.text.to_owned(),
-        });
+        let name = format!("scenarios/runbooks/{}.sh", runbook.name);
+        return Ok(RunbookFile { name, text: runbook.text.to_owned() });
     }
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     match sources.read(path, &problems) {
@@ -31,9 +29,9 @@ pub(crate) fn read_at_most_one_runbook(paths: &[std::path::PathBuf]) -> Result<O
     match paths {
         [] => Ok(None),
         [path] => read_file_or_builtin(path).map(Some),
-        [..] => Err(Failure::Input(
-            "error: --runbook is given more than once\n  help: only `rollproof compare` takes several runbooks"
-                .to_owned(),
+        [..] => Err(Failure::with_help(
+            "--runbook is given more than once",
+            "only `rollproof compare` takes several runbooks",
         )),
     }
 }

@@ -33,11 +33,13 @@ pub(crate) fn read_stdin(terminal: &Terminal) -> Result<Vec<u8>, Failure> {
     loop {
         match receiver.recv_timeout(CTRL_C_POLL_INTERVAL) {
             Ok(Ok(bytes)) => return Ok(bytes),
-            Ok(Err(error)) => {
-                return Err(Failure::Input(format!("<stdin>: error: cannot read standard input: {error}")));
-            }
+            Ok(Err(error)) => return Err(stdin_read_failure(&error)),
             Err(RecvTimeoutError::Timeout) if !terminal.interrupt().is_set() => {}
             Err(_) => return Err(Failure::Interrupted("stopped while reading standard input".to_owned())),
         }
     }
+}
+
+pub(crate) fn stdin_read_failure(error: &dyn std::fmt::Display) -> Failure {
+    Failure::Input(format!("<stdin>: error: cannot read standard input: {error}"))
 }

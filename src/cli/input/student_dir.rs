@@ -111,16 +111,13 @@ pub(crate) fn lab_named_in_dir(dir: &Path) -> Result<LabDefinition, Failure> {
 pub(crate) fn unidentified_lab_failure(dir: &Path) -> Failure {
     let path = dir.join(SCENARIO_FILE);
     match read_student_file(dir, SCENARIO_FILE) {
-        Ok(text) => lab::answer_syntax_errors(&path.to_string_lossy(), &text).map_or_else(
-            || {
-                path_error(
-                    &path,
-                    "does not match any lab",
-                    &format!("restore its `name` or {LAB_ID_FILE}, or pass --lab"),
-                )
-            },
-            Failure::Input,
-        ),
+        Ok(text) => match lab::answer_syntax_errors(&path.to_string_lossy(), &text) {
+            Some(syntax_errors) => Failure::Input(syntax_errors),
+            None => {
+                let help = format!("restore its `name` or {LAB_ID_FILE}, or pass --lab");
+                path_error(&path, "does not match any lab", &help)
+            }
+        },
         Err(failure) if path.exists() || find_misnamed_file(dir, SCENARIO_FILE).is_some() => failure,
         Err(_) => path_error(dir, &format!("is not a lab directory: it has no {LAB_ID_FILE}"), RUN_LAB_START_HINT),
     }
@@ -150,11 +147,8 @@ pub(crate) fn find_misnamed_file(dir: &Path, expected_name: &str) -> Option<Stri
         return None;
     }
     let lowercase = expected_name.to_lowercase();
-    sorted_visible_paths(dir)
-        .ok()?
-        .iter()
-        .map(|path| file_name(path))
-        .find(|other| other.to_lowercase().starts_with(&lowercase))
+    let paths = sorted_visible_paths(dir).ok()?;
+    paths.iter().map(|path| file_name(path)).find(|other| other.to_lowercase().starts_with(&lowercase))
 }
 
 /// The names of the manifests and scripts in the directory that are not part of the lab, and so are not graded.

@@ -3,8 +3,10 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-/// The minimum elapsed time and number of completed items needed to estimate the remaining time.
-const MIN_TIME_AND_ITEMS_FOR_ETA: (Duration, u64) = (Duration::from_secs(3), 16);
+/// The remaining time is estimated only from a period of at least this length.
+const MIN_TIME_FOR_ETA: Duration = Duration::from_secs(3);
+/// The remaining time is estimated only from a period in which at least this many items were completed.
+const MIN_ITEMS_FOR_ETA: u64 = 16;
 
 /// Estimates the remaining time from samples of elapsed time and completed items.
 ///
@@ -20,8 +22,7 @@ impl EtaEstimator {
     pub(crate) fn record(&mut self, elapsed: Duration, done: u64) {
         self.latest_sample = (elapsed, done);
         // Space the samples geometrically, so that a few dozen cover any duration.
-        if self.samples.back().is_none_or(|(last, _)| elapsed >= *last + *last / 32 + MIN_TIME_AND_ITEMS_FOR_ETA.0 / 32)
-        {
+        if self.samples.back().is_none_or(|(last, _)| elapsed >= *last + *last / 32 + MIN_TIME_FOR_ETA / 32) {
             self.samples.push_back(self.latest_sample);
         }
         while self.samples.get(1).is_some_and(|(next, _)| *next <= elapsed / 2) {
@@ -34,7 +35,7 @@ impl EtaEstimator {
         let (since, before) = self.samples.front()?;
         let (time, made) = (self.latest_sample.0.checked_sub(*since)?, self.latest_sample.1.checked_sub(*before)?);
         let rest = total.checked_sub(self.latest_sample.1)?;
-        let tells = time >= MIN_TIME_AND_ITEMS_FOR_ETA.0 && made >= MIN_TIME_AND_ITEMS_FOR_ETA.1 && rest > 0;
+        let tells = time >= MIN_TIME_FOR_ETA && made >= MIN_ITEMS_FOR_ETA && rest > 0;
         tells.then(|| Duration::from_secs_f64((time.as_secs_f64() * rest as f64 / made as f64).min(1e9)))
     }
 }

@@ -7,13 +7,38 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use indicatif::{HumanDuration, ProgressBar, ProgressDrawTarget, ProgressStyle};
+use rollproof::prove::{ExecOptions, Journal};
 use rollproof::report::figures::clock;
 
 use super::eta::EtaEstimator;
+use super::terminal::Terminal;
 
 /// Delay before a run's spinner appears, and the interval at which a bar's elapsed time is refreshed.
 const PROGRESS_DISPLAY_DELAY: Duration = Duration::from_secs(1);
 const PROGRESS_REDRAW_HZ: u8 = 8;
+
+fn bar_on_stderr() -> ProgressBar {
+    ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr_with_hz(PROGRESS_REDRAW_HZ))
+}
+
+fn set_template(bar: &ProgressBar, template: &str) {
+    if let Ok(style) = ProgressStyle::with_template(template) {
+        bar.set_style(style);
+    }
+}
+
+/// Calls `search` with `jobs` threads, the Ctrl-C flag and a progress bar. `journal` stores the completed runs.
+pub(crate) fn with_progress_bar<R>(
+    terminal: &Terminal,
+    jobs: Option<u32>,
+    journal: &mut dyn Journal,
+    search: impl FnOnce(&mut ExecOptions<'_>) -> R,
+) -> R {
+    let bar = StageProgress::new(terminal.shows_progress());
+    let progress = |stage: &str, done, total| bar.set_stage_progress(stage, done, total);
+    let (jobs, stop) = (jobs.unwrap_or_default() as usize, terminal.interrupt().flag());
+    search(&mut ExecOptions { jobs, progress: &progress, stop, over: &|| false, journal })
+}
 
 /// A progress bar for a known number of items. Any thread can update it.
 pub(crate) struct CountProgress {
@@ -22,15 +47,8 @@ pub(crate) struct CountProgress {
 
 impl CountProgress {
     pub(crate) fn new(label: &'static str, is_visible: bool) -> CountProgress {
-        let target = if is_visible {
-            ProgressDrawTarget::stderr_with_hz(PROGRESS_REDRAW_HZ)
-        } else {
-            ProgressDrawTarget::hidden()
-        };
-        let bar = ProgressBar::with_draw_target(None, target);
-        if let Ok(style) = ProgressStyle::with_template("{msg} [{bar:40}] {pos} of {len} ({elapsed} elapsed)") {
-            bar.set_style(style);
-        }
+        let bar = if is_visible { bar_on_stderr() } else { ProgressBar::hidden() };
+        set_template(&bar, "{msg} [{bar:40}] {pos} of {len} ({elapsed} elapsed)");
         bar.set_message(label);
         CountProgress { bar }
     }
@@ -68,8 +86,7 @@ struct ProgressStageState {
 
 impl StageProgress {
     pub(crate) fn new(is_visible: bool) -> StageProgress {
-        let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::hidden());
-        StageProgress { bar, is_visible, stage_state: Mutex::default() }
+        StageProgress { bar: ProgressBar::hidden(), is_visible, stage_state: Mutex::default() }
     }
 
     /// Reports that `done` out of `total` items of stage `stage_name` are complete. `total` is 0 if the total is
@@ -81,10 +98,8 @@ impl StageProgress {
             (_, 0) => ": {human_pos}",
             _ => " [{bar:10}] {human_pos} of {human_len}",
         };
-        let is_new = course
-            .name_and_template
-            .as_ref()
-            .is_none_or(|(stage, drawn)| (stage.as_str(), *drawn) != (stage_name, figures));
+        let shown = course.name_and_template.as_ref().map(|(name, template)| (name.as_str(), *template));
+        let is_new = shown != Some((stage_name, figures));
         if !is_new && passed < course.last_update_at + Duration::from_secs(1) / u32::from(PROGRESS_REDRAW_HZ) {
             return;
         }
@@ -92,11 +107,7 @@ impl StageProgress {
             // Reset the time estimate, because the previous stage's rate does not predict the new stage's.
             (course.started_at, course.eta_estimator) = (passed, EtaEstimator::default());
             course.name_and_template = Some((stage_name.to_owned(), figures));
-            if let Ok(style) =
-                ProgressStyle::with_template(&format!("{stage_name}{figures} ({{elapsed}} elapsed{{msg}}"))
-            {
-                self.bar.set_style(style);
-            }
+            set_template(&self.bar, &format!("{stage_name}{figures} ({{elapsed}} elapsed{{msg}}"));
         }
         course.last_update_at = passed;
         let begun = course.started_at;
@@ -154,12 +165,8 @@ impl RunSpinner {
         reason = "the progress display needs the wall clock; no simulation result depends on it"
     )]
     pub(crate) fn new(label: &'static str, is_visible: bool) -> RunSpinner {
-        RunSpinner {
-            started_at: Instant::now(),
-            bar: OnceCell::new(),
-            label: RefCell::new(label.to_owned()),
-            is_visible,
-        }
+        let label = RefCell::new(label.to_owned());
+        RunSpinner { started_at: Instant::now(), bar: OnceCell::new(), label, is_visible }
     }
 
     /// Sets the spinner's label to the stage name and the run number, `done + 1` of `total`.
@@ -171,18 +178,13 @@ impl RunSpinner {
         if !self.is_visible || self.started_at.elapsed() < PROGRESS_DISPLAY_DELAY {
             return;
         }
-        self.bar.get_or_init(|| self.start()).set_message(format!(
-            "{}: simulated time {}",
-            self.label.borrow(),
-            clock(seconds)
-        ));
+        let bar = self.bar.get_or_init(|| self.start());
+        bar.set_message(format!("{}: simulated time {}", self.label.borrow(), clock(seconds)));
     }
 
     fn start(&self) -> ProgressBar {
-        let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr_with_hz(PROGRESS_REDRAW_HZ));
-        if let Ok(style) = ProgressStyle::with_template("{spinner} {msg} ({elapsed} elapsed)") {
-            bar.set_style(style);
-        }
+        let bar = bar_on_stderr();
+        set_template(&bar, "{spinner} {msg} ({elapsed} elapsed)");
         bar.with_elapsed(self.started_at.elapsed())
     }
 }

@@ -1,7 +1,9 @@
 //! Prints a result even if its files could not be written, so that a full disk does not lose the verdict.
 
 use rollproof::report::json;
-use rollproof::report::safe::escaped;
+use rollproof::report::look::TerminalStyle;
+use rollproof::report::text::{self, ReportDestination, Style};
+use rollproof::sim::FinishedRun;
 use serde::Serialize;
 
 use super::terminal::Terminal;
@@ -28,13 +30,8 @@ pub(crate) fn print_result(
     save_result
 }
 
-/// Warns before a long-running command starts if its result directory cannot be written.
-pub(crate) fn warn_if_result_unwritable(terminal: &Terminal, saved: Result<(), Failure>) {
-    if let Err(Failure::Output { path, .. }) = saved {
-        let path = path.to_string_lossy();
-        terminal.print_note(&format!(
-            "warning: cannot write `{}`; the result will be printed but not saved",
-            escaped(&path)
-        ));
-    }
+/// Renders the text report of a run for this terminal. `command` reproduces the run.
+pub(crate) fn render_run_report(terminal: &Terminal, run: &FinishedRun, command: Vec<String>) -> String {
+    let TerminalStyle { color, columns } = terminal.color_and_width();
+    text::render_for(&run.outcome, run.trace.as_ref(), &Style { color, command }, ReportDestination::Window(columns))
 }

@@ -106,17 +106,7 @@ mod tests {
 
     #[test]
     fn sampling_progress_total_is_the_runs_needed_for_a_verdict() {
-        let (kinds, laws) = (Vec::new(), None);
-        let ask = ProveOptions {
-            faults: 2,
-            kinds,
-            laws,
-            seeds: 90,
-            bound: 0.1,
-            confidence: 0.9,
-            statics: false,
-            faults_per_hour: None,
-        };
+        let ask = ProveOptions { faults: 2, seeds: 90, bound: 0.1, confidence: 0.9, ..ProveOptions::default() };
         let test = RateTest { bound: ask.bound, risk: 1.0 - ask.confidence };
         let needed =
             (0..90).find(|&runs| test.decide(TrialCounts { failed: 0, runs }).is_some()).expect("fewer seeds suffice");

@@ -1,14 +1,15 @@
 //! Terminal output: results go to stdout, and everything else to stderr. A closed pipe is not an error.
 
 use std::io::{self, IsTerminal, Write};
+use std::path::Path;
 
 use anstream::{AutoStream, ColorChoice};
-use rollproof::report::look::TerminalStyle;
+use rollproof::Scenario;
+use rollproof::report::look::{DEFAULT_COLUMNS, TerminalStyle};
 use rollproof::report::safe::wrap_verbatim;
-use rollproof::report::text::ReportDestination;
 
 use crate::cli::args::ColorMode;
-use crate::cli::exit::Failure;
+use crate::cli::exit::{Failure, escaped_path};
 use crate::cli::interrupt::Interrupt;
 
 /// The process's stdout and stderr, its output settings and its Ctrl-C flag.
@@ -29,12 +30,8 @@ impl Terminal {
             // Respects NO_COLOR, CLICOLOR, CLICOLOR_FORCE and TERM, then checks whether stdout is a terminal.
             ColorMode::Auto => AutoStream::choice(&stdout) != ColorChoice::Never,
         };
-        Terminal {
-            stdout: PipeTolerantWriter { out: stdout, closed: false },
-            color,
-            quiet: is_quiet,
-            interrupt: Interrupt::install(),
-        }
+        let stdout = PipeTolerantWriter { out: stdout, closed: false };
+        Terminal { stdout, color, quiet: is_quiet, interrupt: Interrupt::install() }
     }
 
     pub(crate) const fn interrupt(&self) -> &Interrupt {
@@ -50,19 +47,10 @@ impl Terminal {
         !self.quiet && io::stderr().is_terminal()
     }
 
-    /// The terminal's width, or `None` if stdout is not a terminal.
-    pub(crate) fn columns(&self) -> Option<usize> {
-        io::stdout().is_terminal().then(terminal_width)
-    }
-
-    /// The color and width for text output. The width is 80 if stdout is not a terminal.
+    /// The color and width for text output. The width is `DEFAULT_COLUMNS` if stdout is not a terminal.
     pub(crate) fn color_and_width(&self) -> TerminalStyle {
-        TerminalStyle { color: self.color, columns: self.columns().unwrap_or(80) }
-    }
-
-    /// Returns the report layout for a terminal window of the current width.
-    pub(crate) fn window_width_report_layout(&self) -> ReportDestination {
-        ReportDestination::Window(self.color_and_width().columns)
+        let columns = if io::stdout().is_terminal() { terminal_width() } else { DEFAULT_COLUMNS };
+        TerminalStyle { color: self.color, columns }
     }
 
     /// Prints a text report, or only its verdict with `--quiet`.
@@ -90,6 +78,16 @@ impl Terminal {
         if !self.quiet {
             self.print_stderr(text);
         }
+    }
+
+    pub(crate) fn print_warnings(&self, scenario: &Scenario) {
+        if !scenario.warnings.is_empty() {
+            self.print_note(&format!("{:#}", scenario.warnings));
+        }
+    }
+
+    pub(crate) fn print_written_path(&self, path: &Path) {
+        self.print_note(&format!("written: {}", escaped_path(path)));
     }
 }
 

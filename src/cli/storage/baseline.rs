@@ -7,10 +7,10 @@ use std::path::Path;
 use crate::base::Collect;
 use rollproof::prove::baseline::{AcceptedResult, format_options};
 use rollproof::report::json;
-use rollproof::report::safe::{escaped, wrap_verbatim};
+use rollproof::report::safe::wrap_verbatim;
 use rollproof::{BaselineError, BaselineFile, Proof, ProveOptions, Scenario};
 
-use super::files::{OutputDir, read_text};
+use super::files::{OutputDir, parent_dir, read_text};
 use crate::cli::args::ProveArgs;
 use crate::cli::exit::{Exit, Failure};
 
@@ -76,10 +76,6 @@ pub(crate) fn update_baseline(file: &Path, proof: &Proof) -> Result<BaselineOutc
     Ok(BaselineOutcome { lines: vec![line.to_owned()], exit: Exit::Success })
 }
 
-fn parent_dir(file: &Path) -> &Path {
-    file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
-}
-
 /// Blocks until the baseline's directory is locked. The file itself cannot be locked, because a write replaces it.
 #[cfg(unix)]
 fn lock_baseline(file: &Path) -> io::Result<File> {
@@ -97,12 +93,8 @@ fn lock_baseline(file: &Path) -> io::Result<File> {
 
 fn read_baseline(file: &Path) -> Result<BaselineFile, Failure> {
     let help = "use --update-baseline to create the baseline from the current result";
-    let text = read_text(file).map_err(|why| baseline_file_error(file, &why, help))?;
+    let text = read_text(file).map_err(|why| Failure::unusable_path(file, &why, help))?;
     BaselineFile::from_json(&text).map_err(|error| unusable_baseline_error(file, &error))
-}
-
-fn baseline_file_error(file: &Path, why: &str, help: &str) -> Failure {
-    Failure::Input(format!("error: `{}`: {}\n  help: {help}", escaped(&file.to_string_lossy()), escaped(why)))
 }
 
 fn unusable_baseline_error(file: &Path, error: &BaselineError) -> Failure {
@@ -121,5 +113,5 @@ fn unusable_baseline_error(file: &Path, error: &BaselineError) -> Failure {
             );
         }
     };
-    baseline_file_error(file, &error.to_string(), help)
+    Failure::unusable_path(file, &error.to_string(), help)
 }

@@ -24,23 +24,15 @@ impl OutputDir {
     /// # Errors
     /// If a directory cannot be created or written to, or is a symbolic link.
     pub(crate) fn create_for_run(out: &Path, scenario: &str, hash: &str, seed: u64) -> Result<OutputDir, Failure> {
-        let hash: String = hash.chars().filter(char::is_ascii_alphanumeric).take(12).collect();
-        let parent = out.join(scenario_slug(scenario));
-        let path = parent.join(format!("{hash}-seed{seed}"));
-        OutputDir::create_nested(out, &[&parent, &path])
+        OutputDir::create_for_result(out, scenario, hash, &format!("seed{seed}"))
     }
 
-    /// Creates `out/<scenario>/<hash12>-<name>/` for a proof or comparison, and checks that it is writable. `name`
-    /// includes a hash of the options, so that different options get different directories.
+    /// Creates `out/<scenario>/<hash12>-<name>/` for the result of a run, proof or comparison, and checks that it is
+    /// writable.
     ///
     /// # Errors
     /// See [`OutputDir::create_for_run`].
-    pub(crate) fn create_for_proof_or_comparison(
-        out: &Path,
-        scenario: &str,
-        hash: &str,
-        name: &str,
-    ) -> Result<OutputDir, Failure> {
+    pub(crate) fn create_for_result(out: &Path, scenario: &str, hash: &str, name: &str) -> Result<OutputDir, Failure> {
         let hash: String = hash.chars().filter(char::is_ascii_alphanumeric).take(12).collect();
         let parent = out.join(scenario_slug(scenario));
         let path = parent.join(format!("{hash}-{}", scenario_slug(name)));
@@ -64,12 +56,7 @@ impl OutputDir {
     fn create_nested(out: &Path, folders: &[&PathBuf]) -> Result<OutputDir, Failure> {
         fs::create_dir_all(out).map_err(|error| Failure::write_failed(out, &error))?;
         for folder in folders {
-            if folder.is_symlink() {
-                return Err(Failure::write_failed(
-                    *folder,
-                    &"the path is a symbolic link, which rollproof does not follow",
-                ));
-            }
+            reject_symlink(folder)?;
             fs::create_dir_all(folder).map_err(|error| Failure::write_failed(*folder, &error))?;
         }
         let path = folders.last().map_or_else(|| out.to_owned(), |last| last.to_path_buf());
@@ -87,6 +74,12 @@ impl OutputDir {
     /// Writes a file atomically and syncs it to disk. If the write fails, an existing file is unchanged.
     pub(crate) fn write(&self, name: &str, bytes: &[u8]) -> Result<(), Failure> {
         self.replace_file_with(name, |file| file.write_all(bytes))
+    }
+
+    /// Writes a chart as `NAME.svg` and `NAME.png`.
+    pub(crate) fn write_chart(&self, name: &str, svg: &str, png: &[u8]) -> Result<(), Failure> {
+        self.write(&format!("{name}.svg"), svg.as_bytes())?;
+        self.write(&format!("{name}.png"), png)
     }
 
     /// Like [`OutputDir::write`], but fails instead of replacing an existing file, even one that appears meanwhile.
@@ -134,10 +127,8 @@ impl OutputDir {
             }
             other => other,
         };
-        match file {
-            Ok(file) => Ok((temp, file)),
-            Err(error) => Err(Failure::write_failed(temp, &error)),
-        }
+        let file = file.map_err(|error| Failure::write_failed(&temp, &error))?;
+        Ok((temp, file))
     }
 }
 
@@ -149,6 +140,16 @@ fn rename_exclusively(source: &Path, target: &Path) -> io::Result<()> {
         // Some file systems have no hard links. There, an empty file reserves the name.
         Err(_) => File::create_new(target).map(drop).and_then(|()| fs::rename(source, target)),
     }
+}
+
+pub(crate) fn reject_symlink(path: &Path) -> Result<(), Failure> {
+    let reason = "the path is a symbolic link, which rollproof does not follow";
+    if path.is_symlink() { Err(Failure::write_failed(path, &reason)) } else { Ok(()) }
+}
+
+/// The directory that contains `path`. It is `.` for a bare file name.
+pub(crate) fn parent_dir(path: &Path) -> &Path {
+    path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
 /// Whether `path` exists, or will exist once its missing parent directories are created, as `new/../old.toml` does.

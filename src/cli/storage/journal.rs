@@ -14,6 +14,7 @@ use rollproof::prove::{Journal, Violations};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::files::reject_symlink;
 use crate::cli::exit::{Failure, JOURNAL_FILE};
 
 /// An append-only file of completed simulation runs, from which an interrupted `prove` or `compare` resumes.
@@ -40,12 +41,7 @@ impl<T: DeserializeOwned + Serialize> FileJournal<T> {
         let mut known = BTreeMap::new();
         let file = folder.map_err(Failure::clone).and_then(|folder| {
             let path = folder.join(JOURNAL_FILE);
-            if path.is_symlink() {
-                return Err(Failure::write_failed(
-                    path,
-                    &"the path is a symbolic link, which rollproof does not follow",
-                ));
-            }
+            reject_symlink(&path)?;
             let valid_len;
             (known, valid_len) = parse_journal(&std::fs::read_to_string(&path).unwrap_or_default(), request_key);
             let file = open_journal_truncated(&path, valid_len, request_key)
@@ -123,10 +119,8 @@ fn parse_journal_line<T: DeserializeOwned>(line: &str) -> Option<(String, T)> {
 }
 
 fn fnv1a_checksum(text: &str) -> String {
-    format!(
-        "{:08x}",
-        text.bytes().fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))
-    )
+    let hash = text.bytes().fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
+    format!("{hash:08x}")
 }
 
 fn append_journal_entry(mut file: &File, name: &str, entry: &impl Serialize) -> std::io::Result<()> {

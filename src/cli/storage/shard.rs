@@ -16,8 +16,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::files::OutputDir;
-use super::journal;
-use crate::cli::exit::{Exit, Failure};
+use super::journal::{self, FileJournal};
+use crate::cli::exit::{Exit, Failure, escaped_path};
 use crate::cli::output::terminal::Terminal;
 
 pub(crate) const SHARD_METADATA_FILE: &str = "part.json";
@@ -81,10 +81,41 @@ pub(crate) struct CompletedShard {
     pub(crate) request_key: String,
 }
 
-pub(crate) fn dir_name_with_shard_suffix(name: String, shard: Option<Shard>) -> String {
-    match shard {
-        Some(shard) => format!("{name}-part-{}-of-{}", shard.number, shard.of),
-        None => name,
+/// A `prove` or `compare` command, which can resume from its journal or from the results of `--shard` processes.
+pub(crate) struct ResumableSearch<'a> {
+    /// The subcommand's name, which starts the name of the result directory.
+    pub(crate) command: &'static str,
+    /// One line of JSON with everything that the results depend on. Its hash is in the result directory's name.
+    pub(crate) request_key: &'a str,
+    pub(crate) scenario: &'a Scenario,
+    pub(crate) out: &'a Path,
+    pub(crate) shard: Option<Shard>,
+    /// The note that is printed, with the number of restored entries, if the journal is not empty.
+    pub(crate) resume_note: &'static str,
+}
+
+impl ResumableSearch<'_> {
+    /// Creates the result directory and opens its journal. An unwritable directory is fatal only with `--shard`.
+    pub(crate) fn open<T: DeserializeOwned + Serialize>(
+        &self,
+        merged_shards: Option<MergedShards<T>>,
+        terminal: &Terminal,
+    ) -> Result<(Result<OutputDir, Failure>, FileJournal<T>), Failure> {
+        let ResumableSearch { command, request_key, scenario, out, shard, resume_note } = *self;
+        let shard_results = merged_shards.map(|shards| shards.into_results(request_key, terminal)).transpose()?;
+        let mut name = format!("{command}-{}", &blake3::hash(request_key.as_bytes()).to_hex()[..8]);
+        name.extend(shard.map(|shard| format!("-part-{}-of-{}", shard.number, shard.of)));
+        let folder = OutputDir::create_for_result(out, &scenario.name, &scenario.hash, &name);
+        let mut journal = FileJournal::open(folder.as_ref().map(OutputDir::path), request_key, shard.is_some())?;
+        if let Err(Failure::Output { path, .. }) = journal.ensure_writes_succeeded() {
+            let path = escaped_path(&path);
+            terminal.print_note(&format!("warning: cannot write `{path}`; the result will be printed but not saved"));
+        }
+        journal.set_shard_results(shard_results.unwrap_or_default());
+        if let restored @ 1.. = journal.restored_entry_count() {
+            terminal.print_note(&format!("{resume_note}: {restored}"));
+        }
+        Ok((folder, journal))
     }
 }
 
@@ -96,13 +127,12 @@ pub(crate) fn finish_shard(
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
     folder.write(SHARD_METADATA_FILE, json::render(metadata).as_bytes())?;
-    let path = folder.path().to_string_lossy().into_owned();
     terminal.print(&format!(
         "shard {} of {} finished: {completed_work_summary} saved in {}\nrun `rollproof merge` to combine the shards \
          when all have finished\n",
         metadata.part,
         metadata.of,
-        escaped(&path)
+        escaped_path(folder.path())
     ))?;
     Ok(Exit::Success)
 }
@@ -119,10 +149,9 @@ pub(crate) fn find_completed_shards(folders: &[PathBuf]) -> Result<Vec<Completed
 }
 
 pub(crate) fn damaged_shard_error(file: &Path) -> Failure {
-    Failure::Input(format!(
-        "error: shard file `{}` is damaged or from an incompatible version of rollproof\n  help: run that shard again",
-        escaped(&file.to_string_lossy())
-    ))
+    let message =
+        format!("shard file `{}` is damaged or from an incompatible version of rollproof", escaped_path(file));
+    Failure::with_help(&message, "run that shard again")
 }
 
 fn collect_shard_metadata(folder: &Path, depth_left: usize, found_shards: &mut Vec<(PathBuf, ShardMetadata)>) {
@@ -143,9 +172,11 @@ fn collect_shard_metadata(folder: &Path, depth_left: usize, found_shards: &mut V
 pub(crate) struct MergedShards<T> {
     /// The result directory of the first merged `--shard` process, for error messages.
     folder: PathBuf,
-    request_key: String,
+    /// The line of JSON that identifies the `prove` or `compare` command that was split with `--shard`.
+    pub(crate) request_key: String,
     scenarios: Vec<Scenario>,
-    grid: Option<Grid>,
+    /// The settings and values that gave the variants of `rollproof compare`, if the `--shard` results record them.
+    pub(crate) grid: Option<Grid>,
     results: BTreeMap<String, T>,
 }
 
@@ -164,16 +195,6 @@ impl<T: DeserializeOwned> MergedShards<T> {
 }
 
 impl<T> MergedShards<T> {
-    /// Returns the line of JSON that identifies the `prove` or `compare` command that was split with `--shard`.
-    pub(crate) fn command_identity_json(&self) -> &str {
-        &self.request_key
-    }
-
-    /// The settings and values that gave the variants of `rollproof compare`, if the `--shard` results record them.
-    pub(crate) const fn comparison_variant_grid(&self) -> Option<&Grid> {
-        self.grid.as_ref()
-    }
-
     pub(crate) fn base_scenario_and_variants(&self) -> Result<(Scenario, &[Scenario]), Failure> {
         let (first, others) =
             self.scenarios.split_first().ok_or_else(|| damaged_shard_error(&self.folder.join(SHARD_METADATA_FILE)))?;
@@ -182,7 +203,7 @@ impl<T> MergedShards<T> {
 
     /// Returns the runs that `--shard` processes computed for the `prove` or `compare` command that `request_key`
     /// identifies. Results from an earlier release are dropped, to be computed again.
-    pub(crate) fn into_results(self, request_key: &str, terminal: &Terminal) -> Result<BTreeMap<String, T>, Failure> {
+    fn into_results(self, request_key: &str, terminal: &Terminal) -> Result<BTreeMap<String, T>, Failure> {
         if self.request_key == request_key {
             return Ok(self.results);
         }
@@ -222,10 +243,8 @@ fn shard_version_if_older_but_same_args(stored_request: &str, current_request: &
         let model = fields.remove("model")?.as_str()?.parse().ok()?;
         let program = fields.remove("program")?;
         let mut numbers = program.as_str()?.split(['.', '-']).map(|number| number.parse().ok());
-        Some((
-            ProgramAndModelVersion { model, program: [numbers.next()??, numbers.next()??, numbers.next()??] },
-            fields,
-        ))
+        let program = [numbers.next()??, numbers.next()??, numbers.next()??];
+        Some((ProgramAndModelVersion { model, program }, fields))
     };
     let ((release, request), (own_release, own_request)) = (split(stored_request)?, split(current_request)?);
     (release < own_release && request == own_request).then_some(release)
@@ -241,8 +260,6 @@ pub(crate) fn describe_shard_options_difference(first_json: &str, second_json: &
     }
     let keys = first_json.keys().chain(second_json.keys()).collect_set();
     let differ = keys.into_iter().filter(|key| first_json.get(*key) != second_json.get(*key));
-    format!(
-        "the shards were run with different inputs: {}",
-        differ.map(|key| escaped(key).into_owned()).collect_vec().join(", ")
-    )
+    let differing_keys = differ.map(|key| escaped(key)).collect_vec();
+    format!("the shards were run with different inputs: {}", differing_keys.join(", "))
 }

@@ -11,6 +11,7 @@ use rustyline::history::DefaultHistory;
 use rustyline::{CompletionType, Config, Context, Editor};
 
 use crate::cli::exit::Failure;
+use crate::cli::input::stdin::stdin_read_failure;
 
 /// The longest line that is read from a pipe, in bytes. It is just over the size limit of a whole runbook.
 const MAX_PIPED_LINE_BYTES: u64 = rollproof::strategy::runbook::MAX_RUNBOOK_BYTES as u64 + 1;
@@ -78,20 +79,13 @@ impl CommandReader {
     pub(super) fn read(&mut self, prompt: &str, session: &Session) -> Result<ReadLineOutcome, Failure> {
         let CommandReader::Terminal(editor) = self else {
             let mut bytes = Vec::new();
-            io::stdin()
-                .lock()
-                .take(MAX_PIPED_LINE_BYTES)
-                .read_until(b'\n', &mut bytes)
-                .map_err(|error| stdin_read_failure(&error))?;
+            let mut stdin = io::stdin().lock().take(MAX_PIPED_LINE_BYTES);
+            stdin.read_until(b'\n', &mut bytes).map_err(|error| stdin_read_failure(&error))?;
             if bytes.len() as u64 == MAX_PIPED_LINE_BYTES {
                 return Err(stdin_read_failure(&"a line is longer than 1 MiB"));
             }
-            let text = String::from_utf8_lossy(&bytes);
-            return Ok(if bytes.is_empty() {
-                ReadLineOutcome::Eof
-            } else {
-                ReadLineOutcome::Text(text.trim_end_matches(['\n', '\r']).to_owned())
-            });
+            let text = String::from_utf8_lossy(&bytes).trim_end_matches(['\n', '\r']).to_owned();
+            return Ok(if bytes.is_empty() { ReadLineOutcome::Eof } else { ReadLineOutcome::Text(text) });
         };
         editor.set_helper(Some(TabCompleter(session.clone())));
         match editor.readline(prompt) {
@@ -101,10 +95,6 @@ impl CommandReader {
             Err(error) => Err(stdin_read_failure(&error)),
         }
     }
-}
-
-fn stdin_read_failure(error: &dyn std::fmt::Display) -> Failure {
-    Failure::Input(format!("<stdin>: error: cannot read standard input: {error}"))
 }
 
 /// Completes commands, flags and the names of nodes, pods and fault kinds.

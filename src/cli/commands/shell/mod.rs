@@ -2,6 +2,7 @@
 
 mod input;
 
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
@@ -11,21 +12,20 @@ use rollproof::api::{Session, SessionError, SessionReply};
 use rollproof::prove::review;
 use rollproof::report::figures::{clock, counted};
 use rollproof::report::formats::reproduce;
-use rollproof::report::safe::escaped;
-use rollproof::report::text::{self, Style};
+use rollproof::report::look::DEFAULT_COLUMNS;
+use rollproof::report::safe::{escaped, wrap_verbatim};
 use rollproof::report::{json, replay};
 use rollproof::scenario::Scenario;
 use rollproof::sim::runbook::ClusterStatus;
 use rollproof::sim::{FinishedRun, RunError, RunOptions};
 use rollproof::strategy::runbook::{RUNBOOK_COMMANDS_SETTING_KEY, RUNBOOK_STRATEGY, statement_ranges};
 
-use super::compare::invalid_scenario_failure;
-use super::run::single_run_error_to_failure;
 use crate::cli::args::{self, Args, OutputFormat, ScenarioArgs};
-use crate::cli::exit::{Exit, Failure};
-use crate::cli::input::{plan, runbook};
+use crate::cli::exit::{Exit, Failure, single_run_error_to_failure};
+use crate::cli::input::{runbook, source};
+use crate::cli::output::result::render_run_report;
 use crate::cli::output::terminal::Terminal;
-use crate::cli::storage::files::{OutputDir, path_is_taken, read_text};
+use crate::cli::storage::files::{OutputDir, parent_dir, path_is_taken, read_text};
 use input::{CommandReader, ReadLineOutcome};
 
 const SHELL_HELP_TEXT: &str = include_str!("help.txt");
@@ -51,29 +51,27 @@ pub(crate) fn run_shell_command(
     flags: &args::ShellArgs,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
-    if flags.plan.scenario.iter().chain(&flags.plan.more).any(|path| path == Path::new("-")) {
+    if flags.input.scenario.iter().chain(&flags.input.more).any(|path| path == Path::new("-")) {
         let help = "save the scenario or the manifests to a file";
-        return Err(Failure::Input(format!("error: the shell reads its commands from standard input\n  help: {help}")));
+        return Err(Failure::with_help("the shell reads its commands from standard input", help));
     }
-    if flags.plan.strategy.is_some() {
+    if flags.input.strategy.is_some() {
         let help = "omit --strategy and ROLLPROOF_STRATEGY";
-        return Err(Failure::Input(format!("error: in the shell, your commands are the strategy\n  help: {help}")));
+        return Err(Failure::with_help("in the shell, your commands are the strategy", help));
     }
-    runbook::read_at_most_one_runbook(&flags.plan.runbook)?;
-    let without_runbook = ScenarioArgs { runbook: Vec::new(), ..flags.plan.clone() };
+    runbook::read_at_most_one_runbook(&flags.input.runbook)?;
+    let without_runbook = ScenarioArgs { runbook: Vec::new(), ..flags.input.clone() };
     let options = ShellOptions {
         seed: flags.seed,
-        file: flags.plan.runbook.first().cloned(),
-        scenario_args: plan::input_and_override_args(&without_runbook),
+        file: flags.input.runbook.first().cloned(),
+        scenario_args: source::input_and_override_args(&without_runbook),
         is_json: args.output == OutputFormat::Json,
     };
     // Read the scenario with the runbook strategy in place, so that `--set` can change that strategy's settings.
     let mut plan = ScenarioArgs { strategy: Some(RUNBOOK_STRATEGY.entry.name.to_owned()), ..without_runbook };
     plan.overrides.push(format!("strategy.{RUNBOOK_COMMANDS_SETTING_KEY}=''"));
-    let cluster = plan::load_scenario(&plan, terminal)?;
-    if !cluster.warnings.is_empty() {
-        terminal.print_note(&format!("{:#}", cluster.warnings));
-    }
+    let cluster = source::load_scenario(&plan, terminal)?;
+    terminal.print_warnings(&cluster);
     run_interactive_shell(&cluster, &options, terminal)
 }
 
@@ -84,20 +82,14 @@ pub(crate) fn run_interactive_shell(
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
     let session = Session::new(cluster.clone(), options.seed);
-    let mut shell = Shell {
-        session,
-        options,
-        file: None,
-        last_saved_runbook: String::new(),
-        input: CommandReader::open()?,
-        terminal,
-    };
+    let input = CommandReader::open()?;
+    let mut shell = Shell { session, options, file: None, last_saved_runbook: String::new(), input, terminal };
     shell.start(cluster)?;
     let mut exit = Exit::Success;
     while let Some(command) = shell.read_command()? {
         match shell.execute(&command) {
-            Ok(ContinueOrLeaveShell::Continue) => {}
-            Ok(ContinueOrLeaveShell::Leave) => break,
+            Ok(ControlFlow::Continue(())) => {}
+            Ok(ControlFlow::Break(())) => break,
             Err(failure @ (Failure::Interrupted(_) | Failure::Internal { .. })) if shell.is_piped() => {
                 return Err(failure);
             }
@@ -113,11 +105,6 @@ pub(crate) fn run_interactive_shell(
         shell.terminal.print(&json::render(&finished.outcome))?;
     }
     Ok(exit)
-}
-
-enum ContinueOrLeaveShell {
-    Continue,
-    Leave,
 }
 
 struct Shell<'s> {
@@ -147,7 +134,7 @@ impl Shell<'_> {
         if let Some(file) = self.file.as_deref().and_then(|path| runbook::read_file_or_builtin(path).ok()) {
             let loaded = self.session.load(&file.name, &file.text, self.terminal.interrupt().flag());
             loaded.map_err(|error| match error {
-                SessionError::Invalid(refused) => invalid_scenario_failure(refused),
+                SessionError::Invalid(refused) => refused.into(),
                 other => self.session_error_to_failure(other),
             })?;
             // A built-in runbook is not a file on disk, so it cannot be the default destination of `save`.
@@ -199,7 +186,7 @@ impl Shell<'_> {
         Ok(!is_unsaved)
     }
 
-    fn execute(&mut self, command: &str) -> Result<ContinueOrLeaveShell, Failure> {
+    fn execute(&mut self, command: &str) -> Result<ControlFlow<()>, Failure> {
         let (name, rest) = command.trim().split_once(char::is_whitespace).unwrap_or((command.trim(), ""));
         let rest = rest.trim();
         match (name, rest) {
@@ -210,18 +197,16 @@ impl Shell<'_> {
             ("save", _) => self.save_runbook_and_report(rest)?,
             ("replay", _) => self.write_html_replay(rest)?,
             ("exit" | "quit", "") if name == "quit" || self.session.host().is_none() => {
-                return Ok(if self.confirm_exit_if_unsaved()? {
-                    ContinueOrLeaveShell::Leave
-                } else {
-                    ContinueOrLeaveShell::Continue
-                });
+                if self.confirm_exit_if_unsaved()? {
+                    return Ok(ControlFlow::Break(()));
+                }
             }
             _ => {
                 let reply = self.simulate_command(command)?;
                 self.print_reply(&reply)?;
             }
         }
-        Ok(ContinueOrLeaveShell::Continue)
+        Ok(ControlFlow::Continue(()))
     }
 
     fn simulate_command(&mut self, command: &str) -> Result<SessionReply, Failure> {
@@ -270,12 +255,8 @@ impl Shell<'_> {
 
     fn print_status(&mut self, status: ClusterStatus) -> Result<(), Failure> {
         let etcd = status.etcd.map_or("etcd is managed".to_owned(), |etcd| {
-            format!(
-                "etcd {}/{} members up{}",
-                etcd.up,
-                etcd.members,
-                if etcd.has_quorum() { "" } else { ", NO QUORUM" }
-            )
+            let warning = if etcd.has_quorum() { "" } else { ", NO QUORUM" };
+            format!("etcd {}/{} members up{warning}", etcd.up, etcd.members)
         });
         let line = format!("[time {} | {} lost | {etcd}]", clock(status.at_s), counted(status.lost, "request"));
         let is_harmed = status.lost > 0 || status.etcd.is_some_and(|etcd| !etcd.has_quorum());
@@ -300,7 +281,7 @@ impl Shell<'_> {
 
     /// Simulates the session's runbook to the end, as `rollproof run` does.
     fn simulate_whole_runbook(&self) -> Result<FinishedRun, Failure> {
-        let plan = self.session.scenario(&self.runbook_display_name()).map_err(invalid_scenario_failure)?;
+        let plan = self.session.scenario(&self.runbook_display_name())?;
         let watch = RunOptions { trace: true, stop: Some(self.terminal.interrupt().flag()), progress: None };
         review::run(&plan, self.options.seed, watch)
             .map_err(|error| single_run_error_to_failure(&error, self.options.seed))
@@ -323,13 +304,7 @@ impl Shell<'_> {
         self.file = Some(path);
         self.print(&format!("Saved {}.\n\n", self.runbook_display_name()))?;
         let finished = self.simulate_whole_runbook()?;
-        let style = Style { color: self.terminal.uses_color(), command: self.reproduce_command_line() };
-        let page = text::render_for(
-            &finished.outcome,
-            finished.trace.as_ref(),
-            &style,
-            self.terminal.window_width_report_layout(),
-        );
+        let page = render_run_report(self.terminal, &finished, self.reproduce_command_line());
         if self.options.is_json { Ok(()) } else { self.terminal.print_report(&page) }
     }
 
@@ -353,7 +328,7 @@ impl Shell<'_> {
 
 fn format_error(message: &str, help: Option<&str>) -> String {
     let lines = [Some(format!("error: {message}")), help.map(|help| format!("  help: {help}"))];
-    let wrapped = lines.into_iter().flatten().flat_map(|line| rollproof::report::safe::wrap_verbatim(&line, 80));
+    let wrapped = lines.into_iter().flatten().flat_map(|line| wrap_verbatim(&line, DEFAULT_COLUMNS));
     wrapped.collect_vec().join("\n")
 }
 
@@ -374,16 +349,13 @@ fn parse_output_file_argument(
     let is_replaceable =
         || Some(path) == default || path.is_file() && read_text(path).is_ok_and(|text| may_overwrite_text(&text));
     if path_is_taken(path) && forced.is_none() && !is_replaceable() {
-        return Err(refuse(
-            format!("{name} already exists"),
-            format!("choose another name, or type `{command} --force {name}`"),
-        ));
+        let help = format!("choose another name, or type `{command} --force {name}`");
+        return Err(refuse(format!("{name} already exists"), help));
     }
     Ok(path.to_owned())
 }
 
 fn write_text_file(path: &Path, text: &str) -> Result<(), Failure> {
-    let folder = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let name = path.file_name().ok_or_else(|| Failure::write_failed(path, &"it is not a file name"))?;
-    OutputDir::from_path_unchecked(folder).write(&name.to_string_lossy(), text.as_bytes())
+    OutputDir::from_path_unchecked(parent_dir(path)).write(&name.to_string_lossy(), text.as_bytes())
 }

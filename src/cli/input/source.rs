@@ -16,7 +16,7 @@ use rollproof::strategy::runbook::RUNBOOK_STRATEGY;
 
 use super::{manifests, stdin};
 use crate::cli::args::ScenarioArgs;
-use crate::cli::exit::{Failure, unknown_name_error};
+use crate::cli::exit::{Failure, unknown_name_help};
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::OutputDir;
 
@@ -69,10 +69,8 @@ pub(crate) fn input_is_scenario(scenario_args: &ScenarioArgs) -> bool {
 /// Refuses `--context`, `--render` and `--facts` for a scenario, which would ignore them.
 fn reject_manifest_only_options(scenario_args: &ScenarioArgs) -> Result<(), Failure> {
     let Some(option) = manifests::sources_as_cli_args(&scenario_args.sources).into_iter().next() else { return Ok(()) };
-    Err(Failure::Input(format!(
-        "error: {option} applies to Kubernetes manifests, but the input is a scenario\n  help: omit either {option} or \
-         the scenario"
-    )))
+    let message = format!("{option} applies to Kubernetes manifests, but the input is a scenario");
+    Err(Failure::with_help(&message, &format!("omit either {option} or the scenario")))
 }
 
 impl ScenarioSource {
@@ -105,10 +103,8 @@ impl ScenarioSource {
         terminal: &Terminal,
     ) -> Result<ScenarioSource, Failure> {
         let options = Options { to: scenario_args.to.clone(), ..Options::default() };
-        let with_hint = |failure: Failure| match (
-            failure,
-            scenario_args.scenario.as_deref().and_then(path_of_same_named_builtin),
-        ) {
+        let builtin_file = scenario_args.scenario.as_deref().and_then(path_of_same_named_builtin);
+        let with_hint = |failure: Failure| match (failure, &builtin_file) {
             (Failure::Input(text), Some(file)) => Failure::Input(format!("{text}\n  help: did you mean `{file}`?")),
             (failure, _) => failure,
         };
@@ -208,13 +204,11 @@ fn path_of_same_named_builtin(path: &Path) -> Option<String> {
 
 /// Converts the value of `--to` into an override of `cluster.version.to`.
 fn target_version_override(to: &str) -> Result<String, Failure> {
-    match import::version(to) {
-        Some(version) => Ok(format!("cluster.version.to=\"{version}\"")),
-        None => Err(Failure::Input(format!(
-            "error: `{}` is not a valid Kubernetes version for --to\n  help: use a version such as 1.34 or 1.34.2",
-            escaped(to)
-        ))),
-    }
+    let Some(version) = import::version(to) else {
+        let message = format!("`{}` is not a valid Kubernetes version for --to", escaped(to));
+        return Err(Failure::with_help(&message, "use a version such as 1.34 or 1.34.2"));
+    };
+    Ok(format!("cluster.version.to=\"{version}\""))
 }
 
 /// Whether the input is manifests: a live cluster, a directory, several files, or one file that contains manifests.
@@ -269,30 +263,20 @@ fn input_selection_cli_args(scenario_args: &ScenarioArgs) -> Vec<String> {
 /// Reconstructs the command-line arguments that select the scenario or manifests and override their settings.
 pub(crate) fn input_and_override_args(scenario_args: &ScenarioArgs) -> Vec<String> {
     let mut words = input_selection_cli_args(scenario_args);
-    if let Some(to) = &scenario_args.to {
-        words.extend(["--to".to_owned(), to.clone()]);
-    }
-    for setting in &scenario_args.overrides {
-        words.extend(["--set".to_owned(), setting.clone()]);
-    }
-    if let Some(strategy) = &scenario_args.strategy {
-        words.extend(["--strategy".to_owned(), strategy.clone()]);
-    }
-    words.extend(
-        scenario_args.runbook.iter().flat_map(|path| ["--runbook".to_owned(), path.to_string_lossy().into_owned()]),
-    );
-    if let Some(times) = scenario_args.load {
-        words.extend(["--load".to_owned(), times.to_string()]);
-    }
-    words.extend(scenario_args.accept.iter().flat_map(|id| ["--accept".to_owned(), id.clone()]));
+    let mut option = |name: &str, value: &str| words.extend([name.to_owned(), value.to_owned()]);
+    scenario_args.to.iter().for_each(|version| option("--to", version));
+    scenario_args.overrides.iter().for_each(|setting| option("--set", setting));
+    scenario_args.strategy.iter().for_each(|name| option("--strategy", name));
+    scenario_args.runbook.iter().for_each(|path| option("--runbook", &path.to_string_lossy()));
+    scenario_args.load.iter().for_each(|factor| option("--load", &factor.to_string()));
+    scenario_args.accept.iter().for_each(|id| option("--accept", id));
     words.extend(scenario_args.strict.then(|| "--strict".to_owned()));
     words
 }
 
 /// Fails if no upgrade strategy has this name, and suggests the closest one.
 pub(crate) fn check_strategy_name(name: &str) -> Result<(), Failure> {
-    match catalog::find(name) {
-        Ok(_) => Ok(()),
-        Err(error) => Err(unknown_name_error("strategy", &error.name, error.nearest, "rollproof list strategies")),
-    }
+    catalog::find(name).map(drop).map_err(|error| {
+        Failure::unknown_name("strategy", &error.name, &unknown_name_help(error.nearest, "rollproof list strategies"))
+    })
 }
