@@ -42,12 +42,8 @@ impl Outcome {
     /// Fails if the verdict is `Refuted` or `Undecided`.
     pub fn ensure_holds(&self) -> Result<(), VerdictError> {
         let reasons = self.reasons.iter().map(|reason| format!("{}: {}", reason.law, reason.message));
-        ensure_verdict_passes(
-            self.verdict,
-            &format!("the run with seed {}", self.seed),
-            reasons.collect_vec(),
-            &self.findings,
-        )
+        let subject = format!("the run with seed {}", self.seed);
+        ensure_verdict_passes(self.verdict, &subject, reasons.collect_vec(), &self.findings)
     }
 }
 
@@ -58,12 +54,8 @@ impl Proof {
     /// Fails if the verdict is `Refuted` or `Undecided`.
     pub fn ensure_holds(&self) -> Result<(), VerdictError> {
         let open = self.open_questions().map(|(kind, why)| format!("{kind}: {why}"));
-        ensure_verdict_passes(
-            self.verdict,
-            "the upgrade",
-            [self.finding.clone()].into_iter().chain(open).collect_vec(),
-            &self.findings,
-        )
+        let reasons = [self.finding.clone()].into_iter().chain(open).collect_vec();
+        ensure_verdict_passes(self.verdict, "the upgrade", reasons, &self.findings)
     }
 }
 

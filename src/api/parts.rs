@@ -157,20 +157,21 @@ impl App {
     }
     /// Sets a PodDisruptionBudget with this `minAvailable`, replacing any earlier one.
     pub fn min_available(self, pods: u32) -> App {
-        let mut budget = empty_table();
-        set_key(&mut budget, "min_available", ValueKind::Integer(i64::from(pods)));
-        self.with_toml_key("pdb", ValueKind::Table(budget))
+        self.with_pdb("min_available", pods)
     }
     /// Sets a PodDisruptionBudget with this `maxUnavailable`, replacing any earlier one.
     pub fn max_unavailable(self, pods: u32) -> App {
-        let mut budget = empty_table();
-        set_key(&mut budget, "max_unavailable", ValueKind::Integer(i64::from(pods)));
-        self.with_toml_key("pdb", ValueKind::Table(budget))
+        self.with_pdb("max_unavailable", pods)
     }
     /// Adds a group of clients that send requests to this workload, replacing any earlier group with the same name.
     pub fn traffic(mut self, group: Traffic) -> App {
         self.traffic.push((group.name, group.table));
         self
+    }
+    fn with_pdb(self, key: &str, pods: u32) -> App {
+        let mut pdb = empty_table();
+        set_key(&mut pdb, key, ValueKind::Integer(i64::from(pods)));
+        self.with_toml_key("pdb", ValueKind::Table(pdb))
     }
     fn with_toml_key(mut self, key: &str, value: ValueKind) -> App {
         set_key(&mut self.table, key, value);

@@ -1,6 +1,7 @@
 //! A lab as its folder defines it: the task, the files, what a student may change, and how the result is checked.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::path::PathBuf;
 
 use crate::base::{Collect, Span};
@@ -81,10 +82,20 @@ pub(crate) struct SettingLimit {
     pub(crate) reason: String,
 }
 
-#[derive(Clone, Copy, Debug)]
+/// The value of a limited setting. Only values of the same variant are compared.
+#[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
 pub(crate) enum CountOrDuration {
     Count(u64),
     Duration(Span),
+}
+
+impl fmt::Display for CountOrDuration {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            CountOrDuration::Count(count) => write!(f, "{count}"),
+            CountOrDuration::Duration(duration) => write!(f, "{duration}"),
+        }
+    }
 }
 
 /// An extra condition that a student's solution must meet once its simulated upgrade passes.

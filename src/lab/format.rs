@@ -69,10 +69,8 @@ fn lab_file_layout_errors(lab: &LabDefinition) -> Vec<String> {
     if lab.instructions.trim().is_empty() {
         errors.push(format!("`{LAB_TASK_FILE}` is missing or empty; write the instructions in it"));
     }
-    match (
-        lab.starting_files.contains_key(SCENARIO_FILE),
-        lab.starting_files.keys().any(|name| is_yaml_file_name(name)),
-    ) {
+    let has_manifests = lab.starting_files.keys().any(|name| is_yaml_file_name(name));
+    match (lab.starting_files.contains_key(SCENARIO_FILE), has_manifests) {
         (true, true) => errors.push(format!("`{LAB_START_FOLDER}` has both `{SCENARIO_FILE}` and manifests; keep one")),
         (false, false) => {
             errors.push(format!("`{LAB_START_FOLDER}` needs either `{SCENARIO_FILE}` or `.yaml` manifests"))
@@ -117,14 +115,9 @@ fn read_lab_settings(mut root: Reader<'_>, lab: &mut LabDefinition) {
     lab.violated_invariant = root.optional("violates").choice(&invariants).map(str::to_owned);
     lab.editable = read_editable_parts(&root.optional("editable"), &lab.starting_files);
     lab.limits = root.optional("limit").tables().into_iter().map(read_setting_limit).collect_vec();
-    lab.checks = root
-        .optional("check")
-        .tables()
-        .into_iter()
-        .map(|table| read_solution_check(table, &lab.starting_files))
-        .collect_vec();
-    lab.hints =
-        root.optional("hint").tables().into_iter().map(|table| read_lab_hint(table, &lab.starting_files)).collect_vec();
+    let start = &lab.starting_files;
+    lab.checks = root.optional("check").tables().into_iter().map(|it| read_solution_check(it, start)).collect_vec();
+    lab.hints = root.optional("hint").tables().into_iter().map(|it| read_lab_hint(it, start)).collect_vec();
     let mut keys = BTreeSet::new();
     lab.questions = root.optional("question").tables().into_iter().map(|it| read_question(it, &mut keys)).collect_vec();
     root.finish();
@@ -235,11 +228,7 @@ fn read_question(mut table: Reader<'_>, keys: &mut BTreeSet<String>) -> Question
     if !keys.insert(key.clone()) && item.is_string() {
         item.error(code::DUPLICATE, format!("an earlier question has the key `{key}` too"));
     }
-    let question = Question {
-        key,
-        text: trimmed_string(&table.required("text")),
-        answers: string_list(&table.required("answers")),
-    };
+    let (text, answers) = (trimmed_string(&table.required("text")), string_list(&table.required("answers")));
     table.finish();
-    question
+    Question { key, text, answers }
 }

@@ -13,18 +13,8 @@ pub(super) fn describe_first_exceeded_limit(limits: &[SettingLimit], scenario: &
     }
     let fields = fields_including_defaults(scenario);
     limits.iter().find_map(|limit| {
-        let (found, max) = fields.values_at(&limit.key).find_map(|value| {
-            match (parse_as_same_type_as(limit.max, value)?, limit.max) {
-                (CountOrDuration::Count(found), CountOrDuration::Count(max)) => {
-                    (found > max).then(|| (found.to_string(), max.to_string()))
-                }
-                (CountOrDuration::Duration(found), CountOrDuration::Duration(max)) => {
-                    (found > max).then(|| (found.to_string(), max.to_string()))
-                }
-                (CountOrDuration::Count(_), CountOrDuration::Duration(_))
-                | (CountOrDuration::Duration(_), CountOrDuration::Count(_)) => None,
-            }
-        })?;
+        let mut values = fields.values_at(&limit.key).filter_map(|value| parse_as_same_type_as(limit.max, value));
+        let (found, max) = (values.find(|value| *value > limit.max)?, limit.max);
         let message = format!("{} is {found}, but this lab allows at most {max}. {}", limit.label, limit.reason);
         Some(message.trim_end().to_owned())
     })

@@ -25,7 +25,6 @@ pub(crate) mod review;
 mod submission;
 
 use crate::config::{Diagnostics, Sources, ValueKind, parse};
-use exercises as of;
 
 pub use answers::{answer_syntax_errors, answer_syntax_errors as misread};
 pub(crate) use answers::{blank_answers_file, reference_answers_file};
@@ -92,24 +91,24 @@ pub struct Question {
 
 /// The first edition of all built-in labs in order, numbered from 1.
 pub static CATALOG: &[&Lab] = &[
-    &of::why_ha::LAB,
-    &of::etcd_backup::LAB,
-    &of::drain::LAB,
-    &of::one_by_one::LAB,
-    &of::version_flow::LAB,
-    &of::workers::LAB,
-    &of::activity::LAB,
-    &of::two_nodes::LAB,
-    &of::termination::LAB,
-    &of::pre_stop::LAB,
-    &of::grace::LAB,
-    &of::probes::LAB,
-    &of::budget::LAB,
-    &of::capacity::LAB,
-    &of::skew::LAB,
-    &of::second_fault::LAB,
-    &of::counterexample::LAB,
-    &of::compare::LAB,
+    &exercises::why_ha::LAB,
+    &exercises::etcd_backup::LAB,
+    &exercises::drain::LAB,
+    &exercises::one_by_one::LAB,
+    &exercises::version_flow::LAB,
+    &exercises::workers::LAB,
+    &exercises::activity::LAB,
+    &exercises::two_nodes::LAB,
+    &exercises::termination::LAB,
+    &exercises::pre_stop::LAB,
+    &exercises::grace::LAB,
+    &exercises::probes::LAB,
+    &exercises::budget::LAB,
+    &exercises::capacity::LAB,
+    &exercises::skew::LAB,
+    &exercises::second_fault::LAB,
+    &exercises::counterexample::LAB,
+    &exercises::compare::LAB,
 ];
 
 /// Looks up a lab by its 1-based number.

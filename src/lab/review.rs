@@ -86,10 +86,8 @@ fn starting_files_defect(lab: &LabDefinition, graded: Result<LabGrade, String>) 
         Ok(LabGrade::LockedItemsChanged(_) | LabGrade::Unanswered(_)) => None,
     };
     let expected = lab.violated_invariant.as_ref().filter(|expected| violated.as_ref() != Some(*expected))?;
-    Some(format!(
-        "the starting files should violate {expected}, but violate {}",
-        violated.as_deref().unwrap_or("nothing")
-    ))
+    let violated = violated.as_deref().unwrap_or("nothing");
+    Some(format!("the starting files should violate {expected}, but violate {violated}"))
 }
 
 /// Says why a submission does not pass, given its grade or the errors in its files.

@@ -83,10 +83,7 @@ fn unavailable_workloads_note(outcome: &Outcome) -> Option<String> {
 /// The summary with the scenario, strategy, versions and duration: `book-ch18: kops-1.15, 1.14.10 to 1.15.7 in 31 min:
 /// no requests lost`.
 pub fn title(outcome: &Outcome, trace: Option<&Trace>) -> String {
-    let versions = match trace.and_then(versions) {
-        Some((from, to)) if from != to => format!(", {from} to {to}"),
-        Some(_) | None => String::new(),
-    };
+    let versions = version_change_suffix(trace);
     let time = rough_duration(outcome.upgrade.seconds);
     let time = match outcome.upgrade.result {
         UpgradeResult::Completed => format!("in {time}"),
@@ -97,10 +94,21 @@ pub fn title(outcome: &Outcome, trace: Option<&Trace>) -> String {
 
 /// The oldest and the newest Kubernetes version that any node ran.
 pub fn versions(trace: &Trace) -> Option<(Version, Version)> {
+    let versions = node_versions(trace);
+    Some((*versions.first()?, *versions.last()?))
+}
+
+/// Every Kubernetes version that a node ran, oldest first.
+pub(super) fn node_versions(trace: &Trace) -> Vec<Version> {
     let registered = trace.records.iter().filter_map(|record| {
         let Fact::NodeRegistered { version, .. } = record.fact else { return None };
         Some(version)
     });
-    let all = trace.versions.iter().copied().chain(registered).collect_vec();
-    Some((*all.iter().min()?, *all.iter().max()?))
+    trace.versions.iter().copied().chain(registered).collect_set().into_iter().collect_vec()
+}
+
+/// Text such as `, 1.14.10 to 1.15.7`. Empty without a trace, or if all nodes ran the same Kubernetes version.
+pub(super) fn version_change_suffix(trace: Option<&Trace>) -> String {
+    let changed = trace.and_then(versions).filter(|(from, to)| from != to);
+    changed.map_or(String::new(), |(from, to)| format!(", {from} to {to}"))
 }

@@ -9,8 +9,19 @@ use plotters::prelude::*;
 use plotters::style::text_anchor::{HPos, Pos, VPos};
 use plotters::style::{FontDesc, FontFamily, register_font};
 
-use super::palette::{Rgba, WHITE};
+use super::palette::{MUTED_TEXT_COLOR, Rgba, TEXT_COLOR, WHITE};
 use crate::report::safe::drawable;
+
+pub(crate) const CHART_WIDTH_PX: i32 = 1200;
+/// The left and right edges of a chart's content, inside its margins, in pixels.
+pub(crate) const CONTENT_LEFT_PX: i32 = 28;
+pub(crate) const CONTENT_RIGHT_PX: i32 = CHART_WIDTH_PX - CONTENT_LEFT_PX;
+pub(crate) const CONTENT_WIDTH_PX: i32 = CONTENT_RIGHT_PX - CONTENT_LEFT_PX;
+const TITLE_FONT_PX: i32 = 22;
+pub(crate) const LABEL_FONT_PX: i32 = 14;
+/// Font size of axis labels and notes, in pixels. All font sizes are even, because plotters rounds the half pixels of
+/// odd sizes inconsistently.
+pub(crate) const SMALL_FONT_PX: i32 = 12;
 
 /// Rendering failed. This indicates a bug, because the fonts are embedded and the output goes to memory.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -51,7 +62,7 @@ impl TextLabel {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum DrawPrimitive {
     Fill { x: i32, y: i32, w: i32, h: i32, color: Rgba },
-    Line { from: (i32, i32), to: (i32, i32), color: Rgba, width: u32 },
+    Line { from: (i32, i32), to: (i32, i32), color: Rgba },
     Path { points: Vec<(i32, i32)>, color: Rgba, width: u32 },
     Text(TextLabel),
     Dot { center: (i32, i32), radius: i32, color: Rgba, filled: bool },
@@ -78,7 +89,7 @@ impl Canvas {
     }
 
     pub(crate) fn line(&mut self, from: (i32, i32), to: (i32, i32), color: Rgba) {
-        self.shapes.push(DrawPrimitive::Line { from, to, color, width: 1 });
+        self.shapes.push(DrawPrimitive::Line { from, to, color });
     }
 
     pub(crate) fn path(&mut self, points: Vec<(i32, i32)>, color: Rgba, width: u32) {
@@ -106,31 +117,25 @@ impl Canvas {
         }
     }
 
-    pub(crate) fn text(&mut self, at: (i32, i32), text: &str, size: i32, color: Rgba, align: Align) {
-        let (x, y) = at;
-        self.shapes.push(DrawPrimitive::Text(TextLabel {
-            x,
-            y,
-            text: drawable(text),
-            font_size: size,
-            bold: false,
-            color,
-            align,
-        }));
+    pub(crate) fn text(&mut self, at: (i32, i32), text: &str, font_size: i32, color: Rgba, align: Align) {
+        let label = TextLabel { x: at.0, y: at.1, text: drawable(text), font_size, bold: false, color, align };
+        self.shapes.push(DrawPrimitive::Text(label));
     }
 
-    /// Draws bold text, with control characters escaped.
-    pub(crate) fn bold_text(&mut self, at: (i32, i32), text: &str, size: i32, color: Rgba, align: Align) {
-        let (x, y) = at;
-        self.shapes.push(DrawPrimitive::Text(TextLabel {
-            x,
-            y,
-            text: drawable(text),
-            font_size: size,
-            bold: true,
-            color,
-            align,
-        }));
+    pub(crate) fn bold_text(&mut self, at: (i32, i32), text: &str, font_size: i32, color: Rgba, align: Align) {
+        let label = TextLabel { x: at.0, y: at.1, text: drawable(text), font_size, bold: true, color, align };
+        self.shapes.push(DrawPrimitive::Text(label));
+    }
+
+    /// Draws small grey text, such as a tick label.
+    pub(crate) fn muted_text(&mut self, at: (i32, i32), text: &str, align: Align) {
+        self.text(at, text, SMALL_FONT_PX, MUTED_TEXT_COLOR, align);
+    }
+
+    /// Draws the chart's title at the top left, truncated to the chart's width.
+    pub(crate) fn title(&mut self, text: &str) {
+        let text = truncate_to(text, CONTENT_WIDTH_PX, TITLE_FONT_PX, true);
+        self.bold_text((CONTENT_LEFT_PX, 30), &text, TITLE_FONT_PX, TEXT_COLOR, Align::Start);
     }
 
     pub(crate) fn svg(&self) -> Result<String, DrawError> {
@@ -161,39 +166,31 @@ impl Canvas {
     ) -> Result<(), DrawError> {
         register_fonts()?;
         area.fill(&to_plotters_color(WHITE)).map_err(to_draw_error)?;
-        for mark in &self.shapes {
-            match mark {
-                DrawPrimitive::Fill { x, y, w, h, color: ink } => {
-                    let corners = [(*x, *y), (x + w, y + h)];
-                    area.draw(&Rectangle::new(corners, to_plotters_color(*ink).filled())).map_err(to_draw_error)?;
+        for shape in &self.shapes {
+            let drawn = match shape {
+                DrawPrimitive::Fill { x, y, w, h, color } => {
+                    area.draw(&Rectangle::new([(*x, *y), (x + w, y + h)], to_plotters_color(*color).filled()))
                 }
-                DrawPrimitive::Line { from, to, color: ink, width } => {
-                    let style = to_plotters_color(*ink).stroke_width(*width);
-                    area.draw(&PathElement::new(vec![*from, *to], style)).map_err(to_draw_error)?;
+                DrawPrimitive::Line { from, to, color } => {
+                    area.draw(&PathElement::new(vec![*from, *to], to_plotters_color(*color).stroke_width(1)))
                 }
-                DrawPrimitive::Path { points, color: ink, width } => {
-                    let style = to_plotters_color(*ink).stroke_width(*width);
-                    area.draw(&PathElement::new(points.clone(), style)).map_err(to_draw_error)?;
+                DrawPrimitive::Path { points, color, width } => {
+                    area.draw(&PathElement::new(points.clone(), to_plotters_color(*color).stroke_width(*width)))
                 }
-                DrawPrimitive::Dot { center: at, radius, color: ink, filled } => {
-                    let style = if *filled {
-                        to_plotters_color(*ink).filled()
-                    } else {
-                        to_plotters_color(*ink).stroke_width(2)
-                    };
-                    area.draw(&Circle::new(*at, *radius, style)).map_err(to_draw_error)?;
+                DrawPrimitive::Dot { center, radius, color, filled } => {
+                    let color = to_plotters_color(*color);
+                    let style = if *filled { color.filled() } else { color.stroke_width(2) };
+                    area.draw(&Circle::new(*center, *radius, style))
                 }
-                DrawPrimitive::Text(words) => {
-                    let down = (f64::from(words.font_size) * text_offset_em).round() as i32;
-                    let ink = to_plotters_color(words.color);
-                    let style = font(words.font_size, words.bold)
-                        .into_text_style(&area)
-                        .color(&ink)
-                        .pos(Pos::new(to_plotters_anchor(words.align), VPos::Center));
-                    area.draw(&Text::new(words.text.as_str(), (words.x, words.y + down), style))
-                        .map_err(to_draw_error)?;
+                DrawPrimitive::Text(label) => {
+                    let offset = (f64::from(label.font_size) * text_offset_em).round() as i32;
+                    let color = to_plotters_color(label.color);
+                    let anchor = Pos::new(to_plotters_anchor(label.align), VPos::Center);
+                    let style = font(label.font_size, label.bold).into_text_style(&area).color(&color).pos(anchor);
+                    area.draw(&Text::new(label.text.as_str(), (label.x, label.y + offset), style))
                 }
-            }
+            };
+            drawn.map_err(to_draw_error)?;
         }
         area.present().map_err(to_draw_error)
     }
@@ -275,7 +272,7 @@ fn to_draw_error<E: std::error::Error + Send + Sync>(error: DrawingAreaErrorKind
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::charts::palette::{TEXT_COLOR, VERMILLION};
+    use crate::report::charts::palette::VERMILLION;
 
     #[test]
     fn hatch_lines_stay_inside_their_rectangle() {
@@ -293,13 +290,8 @@ mod tests {
     #[test]
     fn names_cannot_break_out_of_the_svg() {
         let mut canvas = Canvas::new(300, 40);
-        canvas.text(
-            (5, 20),
-            "</text><script>alert(1)</script>\u{1b}[31m\u{202e}&\u{ffff}",
-            12,
-            TEXT_COLOR,
-            Align::Start,
-        );
+        let name = "</text><script>alert(1)</script>\u{1b}[31m\u{202e}&\u{ffff}";
+        canvas.text((5, 20), name, 12, TEXT_COLOR, Align::Start);
         let svg = canvas.svg().expect("it draws");
         assert!(!svg.contains("<script") && !svg.contains('\u{1b}') && !svg.contains('\u{202e}'), "{svg}");
         assert!(svg.contains("&lt;script&gt;") && svg.contains("\\u{1b}") && !svg.contains('\u{ffff}'), "{svg}");

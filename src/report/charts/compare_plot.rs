@@ -3,7 +3,7 @@
 //! Points carry their rank, and the names are listed beside the plot, so that no name is cut or overprinted.
 
 pub use super::canvas::DrawError;
-use super::canvas::{Align, Canvas, text_width, truncate_to};
+use super::canvas::{Align, CHART_WIDTH_PX, CONTENT_LEFT_PX, Canvas, text_width};
 use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{
     AXIS_LINE_COLOR, BLUE, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, Rgba, TEXT_COLOR, VERMILLION, WHITE,
@@ -14,8 +14,6 @@ use crate::report::figures::counted;
 use crate::report::sections::compare_content::{self as content, VariantStatus};
 use crate::report::sections::winner;
 
-const CHART_WIDTH_PX: i32 = 1200;
-const CHART_SIDE_MARGIN_PX: i32 = 28;
 pub(in crate::report) const TITLE_HEIGHT_PX: i32 = 50;
 const PLOT_X_RANGE_PX: (i32, i32) = (84, 790);
 const VARIANT_LIST_LEFT_PX: i32 = 840;
@@ -23,7 +21,7 @@ const PLOT_HEIGHT_PX: i32 = 420;
 const RANK_BADGE_RADIUS_PX: i32 = 12;
 pub(in crate::report) const TEXT_FONT_PX: i32 = 17;
 pub(in crate::report) const NOTE_FONT_PX: i32 = 15;
-const TEXT_LINE_HEIGHT_PX: i32 = 18;
+pub(super) const TEXT_LINE_HEIGHT_PX: i32 = 18;
 /// The maximum number of variants that are numbered and listed. The remaining variants are drawn as plain dots.
 const MAX_VARIANTS_IN_CHART_LIST: usize = 24;
 const MAX_AXIS_TICK_INTERVALS: f64 = 6.0;
@@ -46,7 +44,7 @@ pub fn png(found: &Comparison) -> Result<Vec<u8>, DrawError> {
 
 fn comparison_chart_with_title(comparison: &Comparison) -> Canvas {
     let mut canvas = draw_cost_time_chart(comparison, TITLE_HEIGHT_PX);
-    draw_title(&mut canvas, &format!("{}: {}", comparison.scenario.name, winner::comparison_headline(comparison)));
+    canvas.title(&format!("{}: {}", comparison.scenario.name, winner::comparison_headline(comparison)));
     canvas
 }
 
@@ -54,14 +52,8 @@ pub(in crate::report) fn chart_without_title(comparison: &Comparison) -> Canvas 
     draw_cost_time_chart(comparison, 0)
 }
 
-pub(in crate::report) fn draw_title(canvas: &mut Canvas, text: &str) {
-    canvas.bold_text(
-        (CHART_SIDE_MARGIN_PX, 30),
-        &truncate_to(text, CHART_WIDTH_PX - 2 * CHART_SIDE_MARGIN_PX, 22, true),
-        22,
-        TEXT_COLOR,
-        Align::Start,
-    );
+fn draw_note(canvas: &mut Canvas, at: (i32, i32), text: &str, align: Align) {
+    canvas.text(at, text, NOTE_FONT_PX, MUTED_TEXT_COLOR, align);
 }
 
 /// A chart axis that starts at zero and ends at a whole multiple of its tick spacing.
@@ -120,7 +112,7 @@ fn draw_cost_time_chart(comparison: &Comparison, top: i32) -> Canvas {
         LegendEntry::new(Swatch::Ring, BLUE, "recommended"),
         LegendEntry::new(Swatch::Bar, MUTED_TEXT_COLOR, "5th to 95th percentile of the duration"),
     ];
-    legend::draw_legend_row(&mut canvas, CHART_SIDE_MARGIN_PX, top + 12, &items, NOTE_FONT_PX);
+    legend::draw_legend_row(&mut canvas, CONTENT_LEFT_PX, top + 12, &items, NOTE_FONT_PX);
     let list_bottom = draw_variant_list(&mut canvas, comparison, top + 50);
     let y = (top + 70, (top + 70 + PLOT_HEIGHT_PX).max(list_bottom - 50));
     canvas.height = y.1 + 64;
@@ -128,17 +120,10 @@ fn draw_cost_time_chart(comparison: &Comparison, top: i32) -> Canvas {
     let is_priced = comparison.rows.iter().all(|row| row.extra_cost.is_some());
     let cost = |row: &VariantResult| row.extra_cost.filter(|_| is_priced).unwrap_or(row.extra_node_hours);
     let across = duration_axis(plotted().map(|(_, row)| row.seconds.high).fold(60.0, f64::max));
-    let up = ZeroBasedAxis::new(
-        plotted().map(|(_, row)| cost(row)).fold(0.04, f64::max),
-        round_tick_spacings(0.01),
-        (y.1, y.0),
-    );
-    draw_axes(
-        &mut canvas,
-        &across,
-        &up,
-        if is_priced { "Cost of extra nodes (mean)" } else { "Extra node-hours (mean)" },
-    );
+    let highest_cost = plotted().map(|(_, row)| cost(row)).fold(0.04, f64::max);
+    let up = ZeroBasedAxis::new(highest_cost, round_tick_spacings(0.01), (y.1, y.0));
+    let cost_title = if is_priced { "Cost of extra nodes (mean)" } else { "Extra node-hours (mean)" };
+    draw_axes(&mut canvas, &across, &up, cost_title);
     let points =
         plotted().map(|(index, row)| (index, (across.pixel(row.seconds.median), up.pixel(cost(row))))).collect_vec();
     for ((_, row), (_, at)) in plotted().zip(&points) {
@@ -154,35 +139,19 @@ fn draw_cost_time_chart(comparison: &Comparison, top: i32) -> Canvas {
 }
 
 fn draw_axes(canvas: &mut Canvas, x_axis: &ZeroBasedAxis, y_axis: &ZeroBasedAxis, title: &str) {
-    let (bottom, top) = y_axis.pixel_range;
+    let ((left, right), (bottom, top)) = (PLOT_X_RANGE_PX, y_axis.pixel_range);
     let decimals = [1.0, 0.1].into_iter().filter(|unit| y_axis.tick_spacing < unit * 0.99).count();
     for tick in y_axis.ticks() {
-        canvas.line((PLOT_X_RANGE_PX.0, y_axis.pixel(tick)), (PLOT_X_RANGE_PX.1, y_axis.pixel(tick)), GRID_LINE_COLOR);
-        canvas.text(
-            (PLOT_X_RANGE_PX.0 - 16, y_axis.pixel(tick)),
-            &format!("{tick:.decimals$}"),
-            NOTE_FONT_PX,
-            MUTED_TEXT_COLOR,
-            Align::End,
-        );
+        canvas.line((left, y_axis.pixel(tick)), (right, y_axis.pixel(tick)), GRID_LINE_COLOR);
+        draw_note(canvas, (left - 16, y_axis.pixel(tick)), &format!("{tick:.decimals$}"), Align::End);
     }
     for tick in x_axis.ticks() {
         canvas.line((x_axis.pixel(tick), top), (x_axis.pixel(tick), bottom), GRID_LINE_COLOR);
-        canvas.text(
-            (x_axis.pixel(tick), bottom + 26),
-            &time_label(tick),
-            NOTE_FONT_PX,
-            MUTED_TEXT_COLOR,
-            Align::Middle,
-        );
+        draw_note(canvas, (x_axis.pixel(tick), bottom + 26), &time_label(tick), Align::Middle);
     }
-    canvas.path(
-        vec![(PLOT_X_RANGE_PX.0, top), (PLOT_X_RANGE_PX.0, bottom), (PLOT_X_RANGE_PX.1, bottom)],
-        AXIS_LINE_COLOR,
-        1,
-    );
-    canvas.bold_text((CHART_SIDE_MARGIN_PX, top - 24), title, TEXT_FONT_PX, TEXT_COLOR, Align::Start);
-    canvas.bold_text((PLOT_X_RANGE_PX.1, bottom + 50), "Duration (median)", TEXT_FONT_PX, TEXT_COLOR, Align::End);
+    canvas.path(vec![(left, top), (left, bottom), (right, bottom)], AXIS_LINE_COLOR, 1);
+    canvas.bold_text((CONTENT_LEFT_PX, top - 24), title, TEXT_FONT_PX, TEXT_COLOR, Align::Start);
+    canvas.bold_text((right, bottom + 50), "Duration (median)", TEXT_FONT_PX, TEXT_COLOR, Align::End);
 }
 
 const fn status_color(status: VariantStatus) -> Rgba {
@@ -236,12 +205,9 @@ fn draw_rank_badges(
         canvas.line(point, at, AXIS_LINE_COLOR);
         placed.push((index, at));
     }
-    points.iter().rev().for_each(|&(index, point)| {
-        canvas.dot(point, 4, status_color(VariantStatus::for_ranked_variant(comparison, index)))
-    });
-    placed.into_iter().for_each(|(index, (x, y))| {
-        draw_rank_badge(canvas, x, y, index, VariantStatus::for_ranked_variant(comparison, index))
-    });
+    let status = |index| VariantStatus::for_ranked_variant(comparison, index);
+    points.iter().rev().for_each(|&(index, point)| canvas.dot(point, 4, status_color(status(index))));
+    placed.into_iter().for_each(|(index, (x, y))| draw_rank_badge(canvas, x, y, index, status(index)));
 }
 
 /// Lists the compared variants beside the plot from `top` down, and returns the list's bottom edge.
@@ -254,28 +220,16 @@ fn draw_variant_list(canvas: &mut Canvas, comparison: &Comparison, top: i32) -> 
             canvas.text((left, y), &line, TEXT_FONT_PX, TEXT_COLOR, Align::Start);
             y += TEXT_LINE_HEIGHT_PX;
         }
+        let duration = content::median_duration_text(row);
         let figures = match row.completed {
-            0 => format!("not plotted: {}", content::median_duration_text(row)),
-            _ => {
-                format!(
-                    "{}, {:.2} node-hours, {}",
-                    content::median_duration_text(row),
-                    row.extra_node_hours,
-                    status.short_label(row)
-                )
-            }
+            0 => format!("not plotted: {duration}"),
+            _ => format!("{duration}, {:.2} node-hours, {}", row.extra_node_hours, status.short_label(row)),
         };
-        canvas.text((left, y), &figures, NOTE_FONT_PX, MUTED_TEXT_COLOR, Align::Start);
+        draw_note(canvas, (left, y), &figures, Align::Start);
         y += TEXT_LINE_HEIGHT_PX + 8;
     }
     if let more @ 1.. = comparison.rows.len().saturating_sub(MAX_VARIANTS_IN_CHART_LIST) {
-        canvas.text(
-            (left, y),
-            &format!("and {}", counted(more as u64, "more variant")),
-            NOTE_FONT_PX,
-            MUTED_TEXT_COLOR,
-            Align::Start,
-        );
+        draw_note(canvas, (left, y), &format!("and {}", counted(more as u64, "more variant")), Align::Start);
         y += TEXT_LINE_HEIGHT_PX;
     }
     y

@@ -1,9 +1,9 @@
 //! Marks injected faults on the timeline: a vertical line through all panels, with the fault's name above it.
 
-use super::panels::{PanelArea, SMALL_FONT_PX, TimeAxis};
+use super::canvas::{Align, Canvas, SMALL_FONT_PX, text_width, truncate_to};
+use super::palette::VERMILLION;
+use super::panels::{PanelArea, TimeAxis};
 use crate::base::{Collect, DynSort};
-use crate::report::charts::canvas::{Align, Canvas, text_width, truncate_to};
-use crate::report::charts::palette::VERMILLION;
 use crate::sim::outcome::FiredFault;
 
 const FAULT_LABEL_ROW_HEIGHT_PX: i32 = 18;
@@ -34,13 +34,8 @@ pub(crate) fn draw_fault_markers(canvas: &mut Canvas, axis: &TimeAxis, panels: P
         let top = panels.top - if is_named { FAULT_LABEL_ROW_HEIGHT_PX - 2 } else { 2 };
         canvas.fill(x.min(axis.right - 2), top, 2, panels.top + panels.height - top, VERMILLION);
         if is_named {
-            canvas.bold_text(
-                (left, panels.top - FAULT_LABEL_ROW_HEIGHT_PX / 2 - 1),
-                &name,
-                SMALL_FONT_PX,
-                VERMILLION,
-                Align::Start,
-            );
+            let y = panels.top - FAULT_LABEL_ROW_HEIGHT_PX / 2 - 1;
+            canvas.bold_text((left, y), &name, SMALL_FONT_PX, VERMILLION, Align::Start);
             free_from = (left + width).max(x) + FAULT_LABEL_GAP_PX;
         }
     }

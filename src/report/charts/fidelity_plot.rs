@@ -5,17 +5,17 @@
 //! never occurred. Each row ends with its verdict in words, so the plot does not rely on colour.
 
 pub use super::canvas::DrawError;
-use super::canvas::{Align, Canvas, truncate_to};
+use super::canvas::{
+    Align, CHART_WIDTH_PX, CONTENT_LEFT_PX, CONTENT_RIGHT_PX, CONTENT_WIDTH_PX, Canvas, LABEL_FONT_PX, SMALL_FONT_PX,
+    truncate_to,
+};
 use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{BLUE, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, SKY_BLUE, TEXT_COLOR, VERMILLION};
 use crate::base::Collect;
 use crate::fidelity::report::{ConfigResult, ExperimentResult, MetricResult, MetricVerdict};
 use crate::fidelity::row::Unit;
-use crate::report::charts::panels::{LABEL_FONT_PX, SMALL_FONT_PX};
 use crate::report::figures::counted;
 
-const CHART_WIDTH_PX: i32 = 1200;
-const CONTENT_X_RANGE_PX: (i32, i32) = (28, 1172);
 const AXIS_X_RANGE_PX: (i32, i32) = (350, 970);
 /// Top of the content below the title and legend, in pixels.
 const CONTENT_TOP_PX: i32 = 92;
@@ -42,8 +42,7 @@ pub fn png(family: &ExperimentResult) -> Result<Vec<u8>, DrawError> {
 fn draw_fidelity_plot(family: &ExperimentResult) -> Canvas {
     let height = |setting: &ConfigResult| HEADING_HEIGHT_PX + METRIC_ROW_HEIGHT_PX * setting.rows.len() as i32;
     let mut canvas = Canvas::new(CHART_WIDTH_PX, CONTENT_TOP_PX + family.settings.iter().map(height).sum::<i32>() + 20);
-    let title = truncate_to(&plot_title(family), CONTENT_X_RANGE_PX.1 - CONTENT_X_RANGE_PX.0, 22, true);
-    canvas.bold_text((CONTENT_X_RANGE_PX.0, 30), &title, 22, TEXT_COLOR, Align::Start);
+    canvas.title(&plot_title(family));
     let items = vec![
         LegendEntry::new(Swatch::Solid, SKY_BLUE.with_opacity(60), "simulated, 5th to 95th percentile"),
         LegendEntry::new(Swatch::Bar, BLUE, "simulated median (vertical line)"),
@@ -54,7 +53,7 @@ fn draw_fidelity_plot(family: &ExperimentResult) -> Canvas {
             "measured but excluded: host was busy, or used for calibration",
         ),
     ];
-    legend::draw_legend(&mut canvas, CONTENT_X_RANGE_PX.0, 54, CONTENT_X_RANGE_PX.1, &[("", items)]);
+    legend::draw_legend(&mut canvas, CONTENT_LEFT_PX, 54, &[("", items)]);
     let mut top = CONTENT_TOP_PX;
     for setting in &family.settings {
         draw_experiment_setting(&mut canvas, top, setting);
@@ -78,26 +77,17 @@ fn plot_title(family: &ExperimentResult) -> String {
 }
 
 fn draw_experiment_setting(canvas: &mut Canvas, top: i32, setting: &ConfigResult) {
-    let params = truncate_to(&setting.params, CONTENT_X_RANGE_PX.1 - CONTENT_X_RANGE_PX.0, LABEL_FONT_PX, true);
-    canvas.bold_text(
-        (CONTENT_X_RANGE_PX.0, top + HEADING_HEIGHT_PX / 2),
-        &params,
-        LABEL_FONT_PX,
-        TEXT_COLOR,
-        Align::Start,
-    );
+    let params = truncate_to(&setting.params, CONTENT_WIDTH_PX, LABEL_FONT_PX, true);
+    canvas.bold_text((CONTENT_LEFT_PX, top + HEADING_HEIGHT_PX / 2), &params, LABEL_FONT_PX, TEXT_COLOR, Align::Start);
     for (index, row) in setting.rows.iter().enumerate() {
-        draw_metric_row(
-            canvas,
-            top + HEADING_HEIGHT_PX + METRIC_ROW_HEIGHT_PX * index as i32 + METRIC_ROW_HEIGHT_PX / 2,
-            row,
-        );
+        let row_top = top + HEADING_HEIGHT_PX + METRIC_ROW_HEIGHT_PX * index as i32;
+        draw_metric_row(canvas, row_top + METRIC_ROW_HEIGHT_PX / 2, row);
     }
 }
 
 fn draw_metric_row(canvas: &mut Canvas, y: i32, row: &MetricResult) {
-    let name = truncate_to(&row.name, AXIS_X_RANGE_PX.0 - CONTENT_X_RANGE_PX.0 - 80, LABEL_FONT_PX, false);
-    canvas.text((CONTENT_X_RANGE_PX.0 + 12, y), &name, LABEL_FONT_PX, TEXT_COLOR, Align::Start);
+    let name = truncate_to(&row.name, AXIS_X_RANGE_PX.0 - CONTENT_LEFT_PX - 80, LABEL_FONT_PX, false);
+    canvas.text((CONTENT_LEFT_PX + 12, y), &name, LABEL_FONT_PX, TEXT_COLOR, Align::Start);
     canvas.line((AXIS_X_RANGE_PX.0, y), (AXIS_X_RANGE_PX.1, y), GRID_LINE_COLOR);
     let (word, ink) = match row.verdict {
         MetricVerdict::Fits => ("fits", GREEN),
@@ -106,17 +96,11 @@ fn draw_metric_row(canvas: &mut Canvas, y: i32, row: &MetricResult) {
         MetricVerdict::NotJudged => ("excluded", MUTED_TEXT_COLOR),
         MetricVerdict::Fitted => ("calibrated", MUTED_TEXT_COLOR),
     };
-    canvas.bold_text((CONTENT_X_RANGE_PX.1, y), word, SMALL_FONT_PX, ink, Align::End);
+    canvas.bold_text((CONTENT_RIGHT_PX, y), word, SMALL_FONT_PX, ink, Align::End);
     let shown = row.measured.iter().copied().chain([row.low, row.high, row.median]).flatten();
     let (from, to) = shown.fold((f64::INFINITY, f64::NEG_INFINITY), |(low, high), x| (low.min(x), high.max(x)));
     if from > to {
-        canvas.text(
-            (AXIS_X_RANGE_PX.0 + 6, y),
-            "never occurred, in measurements or in simulation",
-            SMALL_FONT_PX,
-            MUTED_TEXT_COLOR,
-            Align::Start,
-        );
+        canvas.muted_text((AXIS_X_RANGE_PX.0 + 6, y), "never occurred, in measurements or in simulation", Align::Start);
         return;
     }
     let x = |value: f64| value_to_x_pixel(value, from, to);
@@ -138,12 +122,12 @@ fn draw_metric_row(canvas: &mut Canvas, y: i32, row: &MetricResult) {
         Unit::Count => format!("{value:.0}"),
         Unit::Seconds => format!("{value:.3} s"),
     };
-    canvas.text((AXIS_X_RANGE_PX.0 - 12, y), &end(from), SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::End);
+    canvas.muted_text((AXIS_X_RANGE_PX.0 - 12, y), &end(from), Align::End);
     let never = row.measured.iter().filter(|value| value.is_none()).count();
     let last = (to > from).then(|| end(to));
     let never = (never > 0).then(|| format!("{never} absent"));
     let told = last.into_iter().chain(never).collect_vec();
-    canvas.text((AXIS_X_RANGE_PX.1 + 12, y), &told.join(", "), SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::Start);
+    canvas.muted_text((AXIS_X_RANGE_PX.1 + 12, y), &told.join(", "), Align::Start);
 }
 
 /// The x coordinate of a value on an axis that spans `from` to `to`, or the middle of the axis if they are equal.

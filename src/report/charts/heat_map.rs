@@ -1,7 +1,7 @@
 //! A heat map of a comparison with two factors: one cell for each combination, shaded by its duration.
 
-use super::canvas::{Align, Canvas, DrawError, truncate_to};
-use super::compare_plot::{NOTE_FONT_PX, TEXT_FONT_PX, TITLE_HEIGHT_PX, draw_title, wrap_name};
+use super::canvas::{Align, CHART_WIDTH_PX, CONTENT_LEFT_PX, CONTENT_RIGHT_PX, Canvas, DrawError, truncate_to};
+use super::compare_plot::{NOTE_FONT_PX, TEXT_FONT_PX, TEXT_LINE_HEIGHT_PX, TITLE_HEIGHT_PX, wrap_name};
 use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{BLUE, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, TEXT_COLOR, VERMILLION};
 use crate::base::Collect;
@@ -9,12 +9,9 @@ use crate::prove::compare::Comparison;
 use crate::report::sections::compare_content::{self as content, VariantStatus};
 use crate::scenario::grid::Factor;
 
-const CHART_WIDTH_PX: i32 = 1200;
-const CHART_SIDE_MARGIN_PX: i32 = 28;
 const CELL_GRID_LEFT_PX: i32 = 270;
 const MIN_HEAT_MAP_CELL_HEIGHT_PX: i32 = 64;
 const HEAT_MAP_CELL_GAP_PX: i32 = 4;
-const TEXT_LINE_HEIGHT_PX: i32 = 18;
 /// The opacity of the fastest and the slowest safe cell, in percent. Dark text stays readable on both.
 const CELL_OPACITY_RANGE_PERCENT: (f64, f64) = (8.0, 55.0);
 
@@ -26,7 +23,7 @@ impl HeatMap {
     /// Draws the heat map. `None` unless the comparison varies exactly two settings (factors).
     pub fn of(found: &Comparison) -> Option<HeatMap> {
         let mut canvas = draw_heat_map(found, TITLE_HEIGHT_PX)?;
-        draw_title(&mut canvas, &format!("{}: duration by combination", found.scenario.name));
+        canvas.title(&format!("{}: duration by combination", found.scenario.name));
         Some(HeatMap(canvas))
     }
 
@@ -72,36 +69,23 @@ fn draw_heat_map(comparison: &Comparison, top: i32) -> Option<Canvas> {
         LegendEntry::new(Swatch::Hatched, VERMILLION, "violates an objective"),
         LegendEntry::new(Swatch::Solid, ORANGE.with_opacity(35), "inconclusive"),
     ];
-    legend::draw_legend_row(&mut canvas, CHART_SIDE_MARGIN_PX, top + 12, &items, NOTE_FONT_PX);
-    let width = (CHART_WIDTH_PX - CHART_SIDE_MARGIN_PX - CELL_GRID_LEFT_PX) / columns.values.len() as i32;
-    let heading =
-        truncate_to(&columns.name, CHART_WIDTH_PX - CHART_SIDE_MARGIN_PX - CELL_GRID_LEFT_PX, TEXT_FONT_PX, true);
-    canvas.bold_text(
-        ((CELL_GRID_LEFT_PX + CHART_WIDTH_PX - CHART_SIDE_MARGIN_PX) / 2, top + 46),
-        &heading,
-        TEXT_FONT_PX,
-        TEXT_COLOR,
-        Align::Middle,
-    );
-    let name = wrap_name(&rows.name, CELL_GRID_LEFT_PX - CHART_SIDE_MARGIN_PX - 40, TEXT_FONT_PX);
+    legend::draw_legend_row(&mut canvas, CONTENT_LEFT_PX, top + 12, &items, NOTE_FONT_PX);
+    let width = (CONTENT_RIGHT_PX - CELL_GRID_LEFT_PX) / columns.values.len() as i32;
+    let heading = truncate_to(&columns.name, CONTENT_RIGHT_PX - CELL_GRID_LEFT_PX, TEXT_FONT_PX, true);
+    let grid_middle = (CELL_GRID_LEFT_PX + CONTENT_RIGHT_PX) / 2;
+    canvas.bold_text((grid_middle, top + 46), &heading, TEXT_FONT_PX, TEXT_COLOR, Align::Middle);
+    let name = wrap_name(&rows.name, CELL_GRID_LEFT_PX - CONTENT_LEFT_PX - 40, TEXT_FONT_PX);
     let values = |factor: &Factor, width| -> Vec<Vec<String>> {
         factor.values.iter().map(|value| wrap_name(value, width, TEXT_FONT_PX)).collect_vec()
     };
-    let (across, down) = (
-        values(columns, width - 3 * HEAT_MAP_CELL_GAP_PX),
-        values(rows, CELL_GRID_LEFT_PX - CHART_SIDE_MARGIN_PX - 14),
-    );
+    let across = values(columns, width - 3 * HEAT_MAP_CELL_GAP_PX);
+    let down = values(rows, CELL_GRID_LEFT_PX - CONTENT_LEFT_PX - 14);
     let tallest = |labels: &[Vec<String>]| labels.iter().map(Vec::len).max().unwrap_or(1) as i32 * TEXT_LINE_HEIGHT_PX;
     let cells_top = top + 70 + tallest(&across).max(name.len() as i32 * TEXT_LINE_HEIGHT_PX);
     let height = MIN_HEAT_MAP_CELL_HEIGHT_PX.max(tallest(&down) + 3 * HEAT_MAP_CELL_GAP_PX);
     for (line, above) in name.iter().rev().zip(0..) {
-        canvas.bold_text(
-            (CELL_GRID_LEFT_PX - 14, cells_top - 16 - above * TEXT_LINE_HEIGHT_PX),
-            line,
-            TEXT_FONT_PX,
-            TEXT_COLOR,
-            Align::End,
-        );
+        let y = cells_top - 16 - above * TEXT_LINE_HEIGHT_PX;
+        canvas.bold_text((CELL_GRID_LEFT_PX - 14, y), line, TEXT_FONT_PX, TEXT_COLOR, Align::End);
     }
     for (lines, column) in across.iter().zip(0..) {
         let middle = cells_top - 7 - lines.len() as i32 * TEXT_LINE_HEIGHT_PX / 2;
@@ -113,12 +97,8 @@ fn draw_heat_map(comparison: &Comparison, top: i32) -> Option<Canvas> {
     for (index, row) in comparison.rows.iter().enumerate() {
         let (column, line) = (*row.levels.get(column_factor)? as i32, *row.levels.get(row_factor)? as i32);
         let (x, y) = (CELL_GRID_LEFT_PX + column * width, cells_top + line * height);
-        draw_heat_map_cell(
-            &mut canvas,
-            comparison,
-            index,
-            HeatMapCellArea { x, y, width: width - HEAT_MAP_CELL_GAP_PX, height: height - HEAT_MAP_CELL_GAP_PX },
-        );
+        let area = HeatMapCellArea { x, y, width: width - HEAT_MAP_CELL_GAP_PX, height: height - HEAT_MAP_CELL_GAP_PX };
+        draw_heat_map_cell(&mut canvas, comparison, index, area);
     }
     canvas.height = cells_top + down.len() as i32 * height + 12;
     Some(canvas)
@@ -127,10 +107,9 @@ fn draw_heat_map(comparison: &Comparison, top: i32) -> Option<Canvas> {
 /// Draws lines of text that are vertically centred on a point.
 fn draw_label(canvas: &mut Canvas, x: i32, y: i32, lines: &[String], align: Align) {
     let top = y - (lines.len() as i32 - 1) * TEXT_LINE_HEIGHT_PX / 2;
-    lines
-        .iter()
-        .zip(0..)
-        .for_each(|(line, at)| canvas.text((x, top + at * TEXT_LINE_HEIGHT_PX), line, TEXT_FONT_PX, TEXT_COLOR, align));
+    for (line, index) in lines.iter().zip(0..) {
+        canvas.text((x, top + index * TEXT_LINE_HEIGHT_PX), line, TEXT_FONT_PX, TEXT_COLOR, align);
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -141,12 +120,8 @@ struct HeatMapCellArea {
     height: i32,
 }
 
-fn draw_heat_map_cell(
-    canvas: &mut Canvas,
-    comparison: &Comparison,
-    index: usize,
-    HeatMapCellArea { x, y, width, height }: HeatMapCellArea,
-) {
+fn draw_heat_map_cell(canvas: &mut Canvas, comparison: &Comparison, index: usize, area: HeatMapCellArea) {
+    let HeatMapCellArea { x, y, width, height } = area;
     let (row, status) = (&comparison.rows[index], VariantStatus::for_ranked_variant(comparison, index));
     let mut note = format!("{} node-hours", content::format_amount_or_lower_bound(row, row.extra_node_hours));
     match status {
@@ -175,13 +150,8 @@ fn draw_heat_map_cell(
     canvas.bold_text((middle.0, middle.1 - 9), &duration, TEXT_FONT_PX + 3, TEXT_COLOR, Align::Middle);
     let note = if status == VariantStatus::Winner { format!("recommended, {note}") } else { note };
     let note = truncate_to(&format!("#{}: {note}", index + 1), width - HEAT_MAP_CELL_GAP_PX, NOTE_FONT_PX, false);
-    canvas.text(
-        (middle.0, middle.1 + 13),
-        &note,
-        NOTE_FONT_PX,
-        if status == VariantStatus::Unsafe { MUTED_TEXT_COLOR } else { TEXT_COLOR },
-        Align::Middle,
-    );
+    let color = if status == VariantStatus::Unsafe { MUTED_TEXT_COLOR } else { TEXT_COLOR };
+    canvas.text((middle.0, middle.1 + 13), &note, NOTE_FONT_PX, color, Align::Middle);
 }
 
 /// The opacity of a heat map cell in percent, scaled between the durations of the fastest and the slowest safe variant.

@@ -1,8 +1,7 @@
 //! Draws a chart's legend, wrapping its rows at the right edge.
 
-use super::canvas::{Align, Canvas, text_width};
+use super::canvas::{Align, CONTENT_RIGHT_PX, Canvas, SMALL_FONT_PX, text_width};
 use super::palette::{AXIS_LINE_COLOR, Rgba, TEXT_COLOR};
-use crate::report::charts::panels::SMALL_FONT_PX;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Swatch {
@@ -35,20 +34,14 @@ const LEGEND_ENTRY_GAP_PX: i32 = 18;
 pub(crate) const LEGEND_ROW_HEIGHT_PX: i32 = 20;
 
 /// Draws a legend: each row's heading, then its entries, wrapped if too long. Returns the total height in pixels.
-pub(crate) fn draw_legend(
-    canvas: &mut Canvas,
-    left: i32,
-    top: i32,
-    right: i32,
-    rows: &[(&str, Vec<LegendEntry>)],
-) -> i32 {
+pub(crate) fn draw_legend(canvas: &mut Canvas, left: i32, top: i32, rows: &[(&str, Vec<LegendEntry>)]) -> i32 {
     let heads = rows.iter().map(|(head, _)| text_width(head, SMALL_FONT_PX, true)).max().unwrap_or_default() + 14;
     let mut y = top + LEGEND_ROW_HEIGHT_PX / 2;
     for (head, items) in rows.iter().filter(|(_, items)| !items.is_empty()) {
         canvas.bold_text((left, y), head, SMALL_FONT_PX, TEXT_COLOR, Align::Start);
         let mut x = left + heads;
         for item in items {
-            if x + item.width() > right && x > left + heads {
+            if x + item.width() > CONTENT_RIGHT_PX && x > left + heads {
                 x = left + heads;
                 y += LEGEND_ROW_HEIGHT_PX;
             }
@@ -71,19 +64,18 @@ pub(crate) fn draw_legend_row(canvas: &mut Canvas, mut x: i32, y: i32, items: &[
 }
 
 fn draw_swatch(canvas: &mut Canvas, x: i32, y: i32, item: &LegendEntry) {
+    let (size, half) = (SWATCH_SIZE_PX, SWATCH_SIZE_PX / 2);
     match item.swatch {
-        Swatch::Solid => canvas.fill(x, y, SWATCH_SIZE_PX, SWATCH_SIZE_PX, item.color),
+        Swatch::Solid => canvas.fill(x, y, size, size, item.color),
         Swatch::Hatched => {
-            canvas.fill(x, y, SWATCH_SIZE_PX, SWATCH_SIZE_PX, item.color.with_opacity(55));
-            canvas.hatch(x, y, SWATCH_SIZE_PX, SWATCH_SIZE_PX, 6, item.color);
+            canvas.fill(x, y, size, size, item.color.with_opacity(55));
+            canvas.hatch(x, y, size, size, 6, item.color);
         }
         Swatch::Bar => {
-            canvas.line((x, y + SWATCH_SIZE_PX / 2), (x + SWATCH_SIZE_PX, y + SWATCH_SIZE_PX / 2), AXIS_LINE_COLOR);
-            canvas.fill(x, y + SWATCH_SIZE_PX / 2 - 1, SWATCH_SIZE_PX, 3, item.color);
+            canvas.line((x, y + half), (x + size, y + half), AXIS_LINE_COLOR);
+            canvas.fill(x, y + half - 1, size, 3, item.color);
         }
-        Swatch::Dot => canvas.dot((x + SWATCH_SIZE_PX / 2, y + SWATCH_SIZE_PX / 2), SWATCH_SIZE_PX / 2 - 1, item.color),
-        Swatch::Ring => {
-            canvas.ring((x + SWATCH_SIZE_PX / 2, y + SWATCH_SIZE_PX / 2), SWATCH_SIZE_PX / 2 - 1, item.color)
-        }
+        Swatch::Dot => canvas.dot((x + half, y + half), half - 1, item.color),
+        Swatch::Ring => canvas.ring((x + half, y + half), half - 1, item.color),
     }
 }

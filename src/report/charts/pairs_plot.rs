@@ -1,17 +1,15 @@
 //! The median difference of each variant from the top-ranked variant on the same seeds, with its confidence interval.
 
 pub use super::canvas::DrawError;
-use super::canvas::{Align, Canvas};
-use super::compare_plot::{draw_title, wrap_name};
+use super::canvas::{Align, CHART_WIDTH_PX, Canvas, LABEL_FONT_PX};
+use super::compare_plot::wrap_name;
 use super::legend::{self, LegendEntry, Swatch};
-use super::palette::{AXIS_LINE_COLOR, BLUE, GRID_LINE_COLOR, MUTED_TEXT_COLOR, PANEL_COLOR, TEXT_COLOR, VERMILLION};
+use super::palette::{AXIS_LINE_COLOR, BLUE, GRID_LINE_COLOR, PANEL_COLOR, TEXT_COLOR, VERMILLION};
 use crate::base::Collect;
 use crate::prove::compare::{Comparison, PairedComparison};
-use crate::report::charts::panels::{LABEL_FONT_PX, SMALL_FONT_PX};
 use crate::report::figures::{counted, short_length};
 use crate::report::sections::compare_content::confidence_percent_text;
 
-const CHART_WIDTH_PX: i32 = 1200;
 const PLOT_TOP_MARGIN_PX: i32 = 120;
 const PLOT_BOTTOM_MARGIN_PX: i32 = 50;
 const TEXT_LINE_HEIGHT_PX: i32 = 16;
@@ -52,40 +50,26 @@ fn draw_pairwise_chart(comparison: &Comparison) -> Canvas {
         Canvas::new(CHART_WIDTH_PX, PLOT_TOP_MARGIN_PX + row_height * names.len() as i32 + PLOT_BOTTOM_MARGIN_PX);
     let first = comparison.rows.first().map_or("", |row| row.label.as_str());
     let seeds = counted(comparison.seeds, "seed");
-    draw_title(&mut canvas, &format!("{}: differences from {first} on the same {seeds}", comparison.scenario.name));
-    let items = vec![
-        LegendEntry::new(
-            Swatch::Bar,
-            BLUE,
-            format!("median difference, {} confidence interval", confidence_percent_text(comparison)),
-        ),
-        LegendEntry::new(
-            Swatch::Bar,
-            VERMILLION,
-            "the same, for a variant that fails on seeds where the first one passes",
-        ),
-    ];
-    legend::draw_legend(&mut canvas, 14, 50, CHART_WIDTH_PX - 28, &[("", items)]);
+    canvas.title(&format!("{}: differences from {first} on the same {seeds}", comparison.scenario.name));
+    let passing = format!("median difference, {} confidence interval", confidence_percent_text(comparison));
+    let failing = "the same, for a variant that fails on seeds where the first one passes";
+    let items = vec![LegendEntry::new(Swatch::Bar, BLUE, passing), LegendEntry::new(Swatch::Bar, VERMILLION, failing)];
+    legend::draw_legend(&mut canvas, 14, 50, &[("", items)]);
+    let [left, right] = PANEL_X_RANGES_PX;
     for panel in [
-        MetricPanel { title: "difference in duration", x_range: PANEL_X_RANGES_PX[0], interval: |pair| pair.seconds },
-        MetricPanel {
-            title: "difference in time at risk",
-            x_range: PANEL_X_RANGES_PX[1],
-            interval: |pair| pair.exposed_s,
-        },
+        MetricPanel { title: "difference in duration", x_range: left, interval: |pair| pair.seconds },
+        MetricPanel { title: "difference in time at risk", x_range: right, interval: |pair| pair.exposed_s },
     ] {
         panel.draw(&mut canvas, &comparison.pairs, row_height);
     }
     for ((pair, lines), row) in comparison.pairs.iter().zip(&names).zip(0..) {
-        let mut at = (
-            PANEL_X_RANGES_PX[0].0 - 14,
-            PLOT_TOP_MARGIN_PX + row * row_height + (row_height - lines.len() as i32 * TEXT_LINE_HEIGHT_PX) / 2,
-        );
+        let padding = (row_height - lines.len() as i32 * TEXT_LINE_HEIGHT_PX) / 2;
+        let mut at = (left.0 - 14, PLOT_TOP_MARGIN_PX + row * row_height + padding);
         for line in lines {
             canvas.text(at, line, LABEL_FONT_PX, TEXT_COLOR, Align::End);
             at.1 += TEXT_LINE_HEIGHT_PX;
         }
-        canvas.text(at, &format!("worse on {} of {seeds}", pair.only.1), SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::End);
+        canvas.muted_text(at, &format!("worse on {} of {seeds}", pair.only.1), Align::End);
     }
     canvas
 }
@@ -106,13 +90,10 @@ impl MetricPanel {
         canvas.fill(left, PLOT_TOP_MARGIN_PX, right - left, bottom - PLOT_TOP_MARGIN_PX, PANEL_COLOR);
         for share in [-1.0, -0.5, 0.0, 0.5, 1.0] {
             let at = x(range * share);
-            canvas.line(
-                (at, PLOT_TOP_MARGIN_PX),
-                (at, bottom),
-                if share == 0.0 { AXIS_LINE_COLOR } else { GRID_LINE_COLOR },
-            );
+            let color = if share == 0.0 { AXIS_LINE_COLOR } else { GRID_LINE_COLOR };
+            canvas.line((at, PLOT_TOP_MARGIN_PX), (at, bottom), color);
             let tick = format!("{}{}", if share < 0.0 { "-" } else { "" }, short_length((range * share).abs()));
-            canvas.text((at, bottom + 16), &tick, SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::Middle);
+            canvas.muted_text((at, bottom + 16), &tick, Align::Middle);
         }
         canvas.bold_text((left, PLOT_TOP_MARGIN_PX - 16), self.title, LABEL_FONT_PX, TEXT_COLOR, Align::Start);
         for (pair, row) in pairs.iter().zip(0..) {
@@ -122,13 +103,7 @@ impl MetricPanel {
                     let ink = if pair.only.1 > 0 { VERMILLION } else { BLUE };
                     canvas.fill(x(low), y - 3, (x(high) - x(low)).max(4), 6, ink);
                 }
-                None => canvas.text(
-                    (x(0.0) + 8, y),
-                    "too few runs to compare",
-                    SMALL_FONT_PX,
-                    MUTED_TEXT_COLOR,
-                    Align::Start,
-                ),
+                None => canvas.muted_text((x(0.0) + 8, y), "too few runs to compare", Align::Start),
             }
         }
     }

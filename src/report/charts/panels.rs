@@ -1,21 +1,14 @@
 //! The timeline panels below the node lanes: etcd failure tolerance, API availability and clients, ready pods, and
 //! requests.
 
+use super::canvas::{Align, Canvas, LABEL_FONT_PX, SMALL_FONT_PX, truncate_to};
+use super::palette::{self, AXIS_LINE_COLOR, BLUE, GREEN, MUTED_TEXT_COLOR, ORANGE, SKY_BLUE, TEXT_COLOR, VERMILLION};
 use crate::base::{Collect, DynSort};
-use crate::report::charts::canvas::{Align, Canvas};
-use crate::report::charts::palette::{
-    self, AXIS_LINE_COLOR, BLUE, GREEN, MUTED_TEXT_COLOR, ORANGE, SKY_BLUE, TEXT_COLOR, VERMILLION,
-};
 use crate::report::figures::{format_count, format_duration};
 use crate::report::history::api_clients::ApiClientSeries;
-use crate::report::history::lanes::Interval;
-use crate::report::history::series::{ApiHealth, LostRequestBatch, ReadyPodSeries, StepSeries};
+use crate::report::history::series::{ApiHealth, Interval, LostRequestBatch, ReadyPodSeries, StepSeries};
 use crate::world::messages::fact::LossCause;
 
-pub(crate) const LABEL_FONT_PX: i32 = 14;
-/// Font size of axis labels and notes, in pixels. All font sizes are even, because plotters rounds the half pixels of
-/// odd sizes inconsistently.
-pub(crate) const SMALL_FONT_PX: i32 = 12;
 /// Minimum width of a mark in pixels, so that even the shortest event is visible.
 const MIN_EVENT_MARK_WIDTH_PX: i32 = 2;
 const HISTOGRAM_BIN_WIDTH_PX: i32 = 4;
@@ -66,10 +59,10 @@ pub(crate) struct PanelArea {
 }
 
 impl PanelArea {
-    const fn bottom(self) -> i32 {
+    pub(crate) const fn bottom(self) -> i32 {
         self.top + self.height
     }
-    const fn middle(self) -> i32 {
+    pub(crate) const fn middle(self) -> i32 {
         self.top + self.height / 2
     }
 }
@@ -80,16 +73,16 @@ pub(crate) fn draw_panel_labels(canvas: &mut Canvas, axis: &TimeAxis, area: Pane
     let x = axis.left - TICK_LABEL_WIDTH_PX;
     let room = x - 8;
     let apart = if note.is_empty() { 0 } else { 8 };
-    let name = crate::report::charts::canvas::truncate_to(name, room, LABEL_FONT_PX, false);
+    let name = truncate_to(name, room, LABEL_FONT_PX, false);
     canvas.text((x, area.middle() - apart), &name, LABEL_FONT_PX, TEXT_COLOR, Align::End);
     if !note.is_empty() {
-        let note = crate::report::charts::canvas::truncate_to(note, room, SMALL_FONT_PX, false);
-        canvas.text((x, area.middle() + apart), &note, SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::End);
+        let note = truncate_to(note, room, SMALL_FONT_PX, false);
+        canvas.muted_text((x, area.middle() + apart), &note, Align::End);
     }
 }
 
-fn draw_tick_label(canvas: &mut Canvas, axis: &TimeAxis, y: i32, text: &str) {
-    canvas.text((axis.left - 6, y), text, SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::End);
+pub(crate) fn draw_tick_label(canvas: &mut Canvas, axis: &TimeAxis, y: i32, text: &str) {
+    canvas.muted_text((axis.left - 6, y), text, Align::End);
 }
 
 /// Draws etcd's failure tolerance: a band while positive, a thin warning line at zero, and red hatching without quorum.
@@ -103,9 +96,8 @@ pub(crate) fn draw_etcd(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, s
     let y = |margin: i64| area.bottom() - (i64::from(area.height) * (margin - low) / (high - low)) as i32;
     draw_panel_labels(canvas, axis, area, "etcd failure tolerance", &etcd_quorum_note(axis, steps));
     for (stretch, margin) in axis.step_intervals(steps) {
-        let Some((x, w)) = axis.pixel_span(stretch, if margin > 0 { 1 } else { MIN_EVENT_MARK_WIDTH_PX }) else {
-            continue;
-        };
+        let min_width = if margin > 0 { 1 } else { MIN_EVENT_MARK_WIDTH_PX };
+        let Some((x, w)) = axis.pixel_span(stretch, min_width) else { continue };
         match margin {
             1.. => {
                 canvas.fill(x, y(margin), w, y(0) - y(margin), BLUE.with_opacity(35));
@@ -155,11 +147,8 @@ pub(crate) fn draw_api(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, st
     // Sort so that worse API states are drawn last, and a short outage is not painted over.
     ordered.dyn_sort_by_key(|&(_, api)| api);
     for (stretch, api) in ordered {
-        let Some((x, w)) =
-            axis.pixel_span(stretch, if api == ApiHealth::Available { 1 } else { MIN_EVENT_MARK_WIDTH_PX })
-        else {
-            continue;
-        };
+        let min_width = if api == ApiHealth::Available { 1 } else { MIN_EVENT_MARK_WIDTH_PX };
+        let Some((x, w)) = axis.pixel_span(stretch, min_width) else { continue };
         match api {
             ApiHealth::Available => canvas.fill(x, area.top, w, area.height, GREEN.with_opacity(40)),
             ApiHealth::Degraded => {
@@ -184,13 +173,8 @@ pub(crate) fn draw_api_clients(canvas: &mut Canvas, axis: &TimeAxis, area: Panel
         let cut =
             pieces.iter().filter(|(_, is)| is.served < is.total).map(|(stretch, _)| inside(*stretch)).sum::<f64>();
         let note = if cut > 0.0 { format!("API gaps {}", format_duration(cut)) } else { "connected".to_owned() };
-        let words = crate::report::charts::canvas::truncate_to(
-            &format!("{}: {note}", kind.name),
-            axis.left - 14,
-            SMALL_FONT_PX,
-            false,
-        );
-        canvas.text((axis.left - 6, top + height / 2), &words, SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::End);
+        let words = truncate_to(&format!("{}: {note}", kind.name), axis.left - 14, SMALL_FONT_PX, false);
+        canvas.muted_text((axis.left - 6, top + height / 2), &words, Align::End);
         canvas.fill(axis.left, top, axis.width(), height, GREEN.with_opacity(40));
         for (stretch, is) in pieces.into_iter().filter(|(_, is)| is.served < is.total) {
             let Some((x, w)) = axis.pixel_span(stretch, MIN_EVENT_MARK_WIDTH_PX) else { continue };
@@ -210,9 +194,8 @@ pub(crate) fn draw_ready_pods(canvas: &mut Canvas, axis: &TimeAxis, area: PanelA
     for (stretch, pods) in axis.step_intervals(&app.steps) {
         // Periods with no ready pods get a minimum width, so that they are always visible. Other periods do not,
         // because overlapping translucent bars would look darker.
-        let Some((x, w)) = axis.pixel_span(stretch, if pods == 0 { MIN_EVENT_MARK_WIDTH_PX } else { 0 }) else {
-            continue;
-        };
+        let min_width = if pods == 0 { MIN_EVENT_MARK_WIDTH_PX } else { 0 };
+        let Some((x, w)) = axis.pixel_span(stretch, min_width) else { continue };
         let ink = if pods == 0 { VERMILLION } else { SKY_BLUE.with_opacity(45) };
         let top = y(pods).min(area.bottom() - 2);
         canvas.fill(x, top, w, area.bottom() - top, ink);
@@ -265,25 +248,15 @@ pub(crate) fn draw_requests(canvas: &mut Canvas, axis: &TimeAxis, area: PanelAre
     }
     for &stretch in exposed {
         if let Some((x, w)) = axis.pixel_span(stretch, MIN_EVENT_MARK_WIDTH_PX) {
-            canvas.fill(
-                x,
-                area.bottom() - AT_RISK_STRIP_HEIGHT_PX,
-                w,
-                AT_RISK_STRIP_HEIGHT_PX,
-                VERMILLION.with_opacity(70),
-            );
+            let strip_top = area.bottom() - AT_RISK_STRIP_HEIGHT_PX;
+            canvas.fill(x, strip_top, w, AT_RISK_STRIP_HEIGHT_PX, VERMILLION.with_opacity(70));
         }
     }
     canvas.line((axis.left, bars.bottom()), (axis.right, bars.bottom()), AXIS_LINE_COLOR);
     if total == 0 {
         let words = if time > 0.0 { "no requests lost, but some were at risk" } else { "no requests lost" };
-        canvas.text(
-            ((axis.left + axis.right) / 2, bars.middle()),
-            words,
-            LABEL_FONT_PX,
-            MUTED_TEXT_COLOR,
-            Align::Middle,
-        );
+        let middle = ((axis.left + axis.right) / 2, bars.middle());
+        canvas.text(middle, words, LABEL_FONT_PX, MUTED_TEXT_COLOR, Align::Middle);
         return;
     }
     for (index, bin) in bins.iter().enumerate() {

@@ -1,15 +1,13 @@
 //! Bar chart of the time at risk of dropping requests that each fault kind causes, without and during the upgrade.
 
 pub use super::canvas::DrawError;
-use super::canvas::{Align, Canvas, truncate_to};
+use super::canvas::{Align, CHART_WIDTH_PX, CONTENT_LEFT_PX, Canvas, LABEL_FONT_PX, SMALL_FONT_PX, truncate_to};
 use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{BLUE, PANEL_COLOR, TEXT_COLOR, VERMILLION};
 use crate::prove::Proof;
 use crate::prove::report::ControlRunComparison;
-use crate::report::charts::panels::{LABEL_FONT_PX, SMALL_FONT_PX};
 use crate::report::figures::format_duration;
 
-const CHART_WIDTH_PX: i32 = 1200;
 const PLOT_LEFT_PX: i32 = 330;
 const PLOT_RIGHT_PX: i32 = 1040;
 const PLOT_TOP_PX: i32 = 100;
@@ -34,22 +32,16 @@ pub fn png(proof: &Proof) -> Result<Vec<u8>, DrawError> {
 
 fn draw_risk_bar_chart(proof: &Proof) -> Canvas {
     let rows = &proof.quiet_day;
-    let mut canvas = Canvas::new(CHART_WIDTH_PX, PLOT_TOP_PX + FAULT_ROW_HEIGHT_PX * rows.len() as i32 + 30);
-    let title = format!("{}: longest time at risk of dropping requests, by fault", proof.scenario.name);
-    canvas.bold_text((28, 30), &truncate_to(&title, CHART_WIDTH_PX - 56, 22, true), 22, TEXT_COLOR, Align::Start);
+    let plot_height = FAULT_ROW_HEIGHT_PX * rows.len() as i32;
+    let mut canvas = Canvas::new(CHART_WIDTH_PX, PLOT_TOP_PX + plot_height + 30);
+    canvas.title(&format!("{}: longest time at risk of dropping requests, by fault", proof.scenario.name));
     let items = vec![
         LegendEntry::new(Swatch::Bar, BLUE, "fault without an upgrade (control run)"),
         LegendEntry::new(Swatch::Bar, VERMILLION, "fault during this upgrade"),
     ];
-    legend::draw_legend(&mut canvas, 28, 50, CHART_WIDTH_PX - 28, &[("", items)]);
+    legend::draw_legend(&mut canvas, CONTENT_LEFT_PX, 50, &[("", items)]);
     let most = rows.iter().map(|day| day.exposed_s.max(day.in_upgrade_s)).fold(1.0, f64::max);
-    canvas.fill(
-        PLOT_LEFT_PX,
-        PLOT_TOP_PX,
-        PLOT_RIGHT_PX - PLOT_LEFT_PX,
-        FAULT_ROW_HEIGHT_PX * rows.len() as i32,
-        PANEL_COLOR,
-    );
+    canvas.fill(PLOT_LEFT_PX, PLOT_TOP_PX, PLOT_RIGHT_PX - PLOT_LEFT_PX, plot_height, PANEL_COLOR);
     for (place, day) in rows.iter().enumerate() {
         draw_risk_bar_row(&mut canvas, PLOT_TOP_PX + FAULT_ROW_HEIGHT_PX * place as i32, day, most);
     }
@@ -66,12 +58,7 @@ fn draw_risk_bar_row(canvas: &mut Canvas, top: i32, day: &ControlRunComparison, 
         let y = top + 7 + place as i32 * (BAR_HEIGHT_PX + 3);
         let width = (seconds / axis_max * f64::from(PLOT_RIGHT_PX - PLOT_LEFT_PX)).round() as i32;
         canvas.fill(PLOT_LEFT_PX, y, width.max(1), BAR_HEIGHT_PX, color);
-        canvas.text(
-            (PLOT_LEFT_PX + width.max(1) + 8, y + BAR_HEIGHT_PX / 2),
-            &told,
-            SMALL_FONT_PX,
-            TEXT_COLOR,
-            Align::Start,
-        );
+        let after_bar = (PLOT_LEFT_PX + width.max(1) + 8, y + BAR_HEIGHT_PX / 2);
+        canvas.text(after_bar, &told, SMALL_FONT_PX, TEXT_COLOR, Align::Start);
     }
 }

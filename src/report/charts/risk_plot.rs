@@ -2,25 +2,32 @@
 //! upgrade.
 
 pub use super::canvas::DrawError;
-use super::canvas::{Align, Canvas, truncate_to};
+use super::canvas::{Align, CHART_WIDTH_PX, CONTENT_LEFT_PX, Canvas, LABEL_FONT_PX, truncate_to};
 use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{BLUE, GRID_LINE_COLOR, MUTED_TEXT_COLOR, PANEL_COLOR, Rgba, TEXT_COLOR, VERMILLION};
 use crate::prove::Proof;
-use crate::report::charts::panels::{LABEL_FONT_PX, SMALL_FONT_PX};
 use crate::report::figures::clock;
 
-const CHART_WIDTH_PX: i32 = 1200;
 const PLOT_LEFT_PX: i32 = 250;
 const PLOT_RIGHT_PX: i32 = 1160;
 const PLOT_TOP_PX: i32 = 116;
-const RISK_PLOT_ROW_HEIGHT_PX: i32 = 22;
-const FAULT_IMPACT_MARK_WIDTH_PX: i32 = 4;
+const PLOT_ROW_HEIGHT_PX: i32 = 22;
+const INJECTION_MARK_WIDTH_PX: i32 = 4;
 /// The space between the rows of upgrade activities and the rows of fault kinds, and below the plot, in pixels.
 const PLOT_ROW_GROUP_GAP_PX: i32 = 12;
 const PLOT_BOTTOM_MARGIN_PX: i32 = 64;
-/// The plot's shades, as (minimum harm that the upgrade adds to a fault in ms, opacity in percent, label).
-const SHADES_BY_HARM_DURATION_MS: [(u64, u8, &str); 3] =
-    [(0, 35, "under 10 s"), (10_000, 65, "10 s to 1 min"), (60_000, 100, "over 1 min")];
+/// How dark an injected fault's mark is, given how much longer its harm lasts than it would without an upgrade.
+struct HarmShade {
+    min_extra_ms: u64,
+    opacity_percent: u8,
+    label: &'static str,
+}
+
+const HARM_SHADES: [HarmShade; 3] = [
+    HarmShade { min_extra_ms: 0, opacity_percent: 35, label: "under 10 s" },
+    HarmShade { min_extra_ms: 10_000, opacity_percent: 65, label: "10 s to 1 min" },
+    HarmShade { min_extra_ms: 60_000, opacity_percent: 100, label: "over 1 min" },
+];
 /// The candidates for the distance between two ticks of the time axis, in seconds.
 const AXIS_TICK_SECS: [u64; 9] = [10, 30, 60, 300, 600, 1_800, 3_600, 10_800, 43_200];
 const MAX_AXIS_TICKS: u64 = 12;
@@ -48,42 +55,32 @@ pub fn png(proof: &Proof) -> Result<Vec<u8>, DrawError> {
 
 fn draw_fault_impact_plot(proof: &Proof) -> Canvas {
     let map = &proof.risks.map;
-    let kinds_top = PLOT_TOP_PX + RISK_PLOT_ROW_HEIGHT_PX * map.notable_periods.len() as i32 + PLOT_ROW_GROUP_GAP_PX;
-    let bottom = kinds_top + RISK_PLOT_ROW_HEIGHT_PX * map.target_counts_by_kind.len() as i32;
+    let kinds_top = PLOT_TOP_PX + PLOT_ROW_HEIGHT_PX * map.notable_periods.len() as i32 + PLOT_ROW_GROUP_GAP_PX;
+    let bottom = kinds_top + PLOT_ROW_HEIGHT_PX * map.target_counts_by_kind.len() as i32;
     let mut canvas = Canvas::new(CHART_WIDTH_PX, bottom + PLOT_BOTTOM_MARGIN_PX);
-    let title = format!("{}, {}: when one fault does extra harm", proof.scenario.name, proof.strategy);
-    let title = truncate_to(&title, CHART_WIDTH_PX - 56, 22, true);
-    canvas.bold_text((28, 30), &title, 22, TEXT_COLOR, Align::Start);
+    canvas.title(&format!("{}, {}: when one fault does extra harm", proof.scenario.name, proof.strategy));
     let shades = |ink: Rgba| {
-        SHADES_BY_HARM_DURATION_MS
-            .map(|(_, opacity, label)| LegendEntry::new(Swatch::Solid, ink.with_opacity(opacity), label))
-            .to_vec()
+        let entry =
+            |shade: HarmShade| LegendEntry::new(Swatch::Solid, ink.with_opacity(shade.opacity_percent), shade.label);
+        HARM_SHADES.map(entry).to_vec()
     };
     let rows = [("Flaw, by extra harm", shades(VERMILLION)), ("Residual risk, by extra harm", shades(BLUE))];
-    legend::draw_legend(&mut canvas, 28, 54, CHART_WIDTH_PX - 28, &rows);
+    legend::draw_legend(&mut canvas, CONTENT_LEFT_PX, 54, &rows);
     let end = map.points.iter().map(|mark| mark.second as f64).fold(map.end.secs_f64().max(1.0), f64::max);
-    let x = |seconds: f64| {
-        PLOT_LEFT_PX
-            + ((seconds / end).min(1.0) * f64::from(PLOT_RIGHT_PX - PLOT_LEFT_PX - FAULT_IMPACT_MARK_WIDTH_PX)).round()
-                as i32
-    };
-    let activities = (PLOT_TOP_PX..).step_by(RISK_PLOT_ROW_HEIGHT_PX as usize).zip(&map.notable_periods);
-    let kinds = (kinds_top..).step_by(RISK_PLOT_ROW_HEIGHT_PX as usize).zip(&map.target_counts_by_kind);
+    let axis_width = f64::from(PLOT_RIGHT_PX - PLOT_LEFT_PX - INJECTION_MARK_WIDTH_PX);
+    let x = |seconds: f64| PLOT_LEFT_PX + ((seconds / end).min(1.0) * axis_width).round() as i32;
+    let activities = (PLOT_TOP_PX..).step_by(PLOT_ROW_HEIGHT_PX as usize).zip(&map.notable_periods);
+    let kinds = (kinds_top..).step_by(PLOT_ROW_HEIGHT_PX as usize).zip(&map.target_counts_by_kind);
     let labels = activities.clone().map(|(top, (label, _))| (top, *label, MUTED_TEXT_COLOR));
     for (top, label, ink) in labels.chain(kinds.clone().map(|(top, (kind, _))| (top, *kind, TEXT_COLOR))) {
-        canvas.fill(PLOT_LEFT_PX, top + 1, PLOT_RIGHT_PX - PLOT_LEFT_PX, RISK_PLOT_ROW_HEIGHT_PX - 2, PANEL_COLOR);
-        canvas.text(
-            (PLOT_LEFT_PX - 12, top + RISK_PLOT_ROW_HEIGHT_PX / 2),
-            &truncate_to(label, PLOT_LEFT_PX - 40, LABEL_FONT_PX, false),
-            LABEL_FONT_PX,
-            ink,
-            Align::End,
-        );
+        canvas.fill(PLOT_LEFT_PX, top + 1, PLOT_RIGHT_PX - PLOT_LEFT_PX, PLOT_ROW_HEIGHT_PX - 2, PANEL_COLOR);
+        let label = truncate_to(label, PLOT_LEFT_PX - 40, LABEL_FONT_PX, false);
+        canvas.text((PLOT_LEFT_PX - 12, top + PLOT_ROW_HEIGHT_PX / 2), &label, LABEL_FONT_PX, ink, Align::End);
     }
     draw_time_axis(&mut canvas, end, bottom, &x);
     for (top, (_, periods)) in activities {
         for (from, to) in periods.iter().map(|(from, to)| (x(from.secs_f64()), x(to.secs_f64()))) {
-            canvas.fill(from, top + 5, (to - from).max(2), RISK_PLOT_ROW_HEIGHT_PX - 10, MUTED_TEXT_COLOR);
+            canvas.fill(from, top + 5, (to - from).max(2), PLOT_ROW_HEIGHT_PX - 10, MUTED_TEXT_COLOR);
         }
     }
     for (top, (kind, _)) in kinds {
@@ -91,23 +88,16 @@ fn draw_fault_impact_plot(proof: &Proof) -> Canvas {
         let mut columns = std::collections::BTreeMap::new();
         for mark in map.points.iter().filter(|mark| mark.kind == *kind) {
             let worst: &mut (bool, u64) =
-                columns.entry((x(mark.second as f64) - PLOT_LEFT_PX) / FAULT_IMPACT_MARK_WIDTH_PX).or_default();
+                columns.entry((x(mark.second as f64) - PLOT_LEFT_PX) / INJECTION_MARK_WIDTH_PX).or_default();
             // An invariant violation that has no duration gets the darkest shade.
             *worst = (*worst).max((mark.is_flaw, if mark.extra_ms == 0 { u64::MAX } else { mark.extra_ms }));
         }
         for (column, (is_flaw, extra_ms)) in columns {
-            let opacity = SHADES_BY_HARM_DURATION_MS
-                .iter()
-                .rfind(|(least, ..)| extra_ms >= *least)
-                .map_or(100, |(_, opacity, _)| *opacity);
+            let shade = HARM_SHADES.iter().rfind(|shade| extra_ms >= shade.min_extra_ms);
             let ink = if is_flaw { VERMILLION } else { BLUE };
-            canvas.fill(
-                PLOT_LEFT_PX + column * FAULT_IMPACT_MARK_WIDTH_PX,
-                top + 2,
-                FAULT_IMPACT_MARK_WIDTH_PX,
-                RISK_PLOT_ROW_HEIGHT_PX - 4,
-                ink.with_opacity(opacity),
-            );
+            let ink = ink.with_opacity(shade.map_or(100, |shade| shade.opacity_percent));
+            let left = PLOT_LEFT_PX + column * INJECTION_MARK_WIDTH_PX;
+            canvas.fill(left, top + 2, INJECTION_MARK_WIDTH_PX, PLOT_ROW_HEIGHT_PX - 4, ink);
         }
     }
     canvas
@@ -121,15 +111,9 @@ fn draw_time_axis(canvas: &mut Canvas, end: f64, bottom: i32, x: &dyn Fn(f64) ->
         .unwrap_or(end as u64 / MAX_AXIS_TICKS);
     for tick in (0..=end as u64).step_by(step as usize).map(|tick| tick as f64) {
         canvas.line((x(tick), PLOT_TOP_PX), (x(tick), bottom), GRID_LINE_COLOR);
-        canvas.text((x(tick), bottom + 14), &clock(tick), SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::Middle);
+        canvas.muted_text((x(tick), bottom + 14), &clock(tick), Align::Middle);
     }
     let axis =
         "time of the injection; each mark is a tested injection point, and the time between marks was not tested";
-    canvas.text(
-        ((PLOT_LEFT_PX + PLOT_RIGHT_PX) / 2, bottom + 40),
-        axis,
-        SMALL_FONT_PX,
-        MUTED_TEXT_COLOR,
-        Align::Middle,
-    );
+    canvas.muted_text(((PLOT_LEFT_PX + PLOT_RIGHT_PX) / 2, bottom + 40), axis, Align::Middle);
 }

@@ -1,15 +1,18 @@
 //! Draws the timeline's lanes: one row for each node, or one area chart for each node pool if there are too many nodes.
 
-use super::panels::{PanelArea, SMALL_FONT_PX, TimeAxis, draw_panel_labels};
+use super::canvas::{Align, Canvas, LABEL_FONT_PX, SMALL_FONT_PX, text_width, truncate_to};
+use super::palette::{self, AXIS_LINE_COLOR, TEXT_COLOR, WHITE};
+use super::panels::{PanelArea, TimeAxis, draw_panel_labels, draw_tick_label};
 use crate::base::{Collect, Version};
-use crate::report::charts::canvas::{Align, Canvas, text_width, truncate_to};
-use crate::report::charts::palette::{self, AXIS_LINE_COLOR, MUTED_TEXT_COLOR, TEXT_COLOR, WHITE};
-use crate::report::history::lanes::{Interval, TimelineLane};
+use crate::report::history::lanes::TimelineLane;
+use crate::report::history::series::Interval;
 use crate::world::messages::fact::StepPhase;
 
 pub(crate) const MIN_NODE_ROW_HEIGHT_PX: i32 = 16;
 pub(crate) const MAX_NODE_ROW_HEIGHT_PX: i32 = 36;
 const MIN_PHASE_WIDTH_PX: i32 = 1;
+/// Width of a column of the area chart, in pixels. It shows the mean node count over its time interval.
+const AREA_CHART_COLUMN_WIDTH_PX: i32 = 3;
 /// Upper bound on the floating-point error in a sum of node counts.
 const FLOAT_ROUNDING_TOLERANCE: f64 = 1e-6;
 
@@ -28,9 +31,9 @@ pub(crate) fn draw_nodes(
 }
 
 fn draw_node(canvas: &mut Canvas, axis: &TimeAxis, row: PanelArea, lane: &TimelineLane, versions: &[Version]) {
-    let middle = row.top + row.height / 2;
-    let name = truncate_to(&lane.label, axis.left - 16, super::panels::LABEL_FONT_PX, false);
-    canvas.text((axis.left - 8, middle), &name, super::panels::LABEL_FONT_PX, TEXT_COLOR, Align::End);
+    let middle = row.middle();
+    let name = truncate_to(&lane.label, axis.left - 16, LABEL_FONT_PX, false);
+    canvas.text((axis.left - 8, middle), &name, LABEL_FONT_PX, TEXT_COLOR, Align::End);
     canvas.line((axis.left, middle), (axis.right - 1, middle), AXIS_LINE_COLOR);
     for &(life, version) in &lane.instance_lifetimes {
         if let Some((x, w)) = axis.pixel_span(life, MIN_PHASE_WIDTH_PX) {
@@ -39,7 +42,7 @@ fn draw_node(canvas: &mut Canvas, axis: &TimeAxis, row: PanelArea, lane: &Timeli
     }
     for &stretch in &lane.unready {
         if let Some((x, w)) = axis.pixel_span(stretch, MIN_PHASE_WIDTH_PX) {
-            canvas.fill(x, row.top + row.height - 3, w, 3, TEXT_COLOR);
+            canvas.fill(x, row.bottom() - 3, w, 3, TEXT_COLOR);
         }
     }
     // Upgrade phase bars leave a strip at the row's bottom uncovered, to show the node's version and readiness.
@@ -65,13 +68,8 @@ fn draw_phase_names(
         let Some((x, w)) = axis.pixel_span(stretch, MIN_PHASE_WIDTH_PX) else { continue };
         if row.height >= MIN_NODE_ROW_HEIGHT_PX - 2 && text_width(phase.name(), SMALL_FONT_PX, false) + 6 <= w {
             let ink = if palette::phase_is_dark(phase) { WHITE } else { TEXT_COLOR };
-            canvas.text(
-                (x + w / 2, row.top + (row.height - bottom_strip_height) / 2),
-                phase.name(),
-                SMALL_FONT_PX,
-                ink,
-                Align::Middle,
-            );
+            let middle = (x + w / 2, row.top + (row.height - bottom_strip_height) / 2);
+            canvas.text(middle, phase.name(), SMALL_FONT_PX, ink, Align::Middle);
         }
     }
 }
@@ -98,7 +96,7 @@ fn draw_version_names(canvas: &mut Canvas, axis: &TimeAxis, row: PanelArea, lane
         };
         let text = version.to_string();
         if text_width(&text, SMALL_FONT_PX, false) + 8 <= w {
-            canvas.text((x + w / 2, row.top + row.height / 2), &text, SMALL_FONT_PX, TEXT_COLOR, Align::Middle);
+            canvas.text((x + w / 2, row.middle()), &text, SMALL_FONT_PX, TEXT_COLOR, Align::Middle);
         }
     }
 }
@@ -118,8 +116,6 @@ pub(crate) fn draw_pool(
     lanes: &[&TimelineLane],
     versions: &[Version],
 ) {
-    /// Width of a column of the area chart, in pixels. It shows the mean node count over its time interval.
-    const AREA_CHART_COLUMN_WIDTH_PX: i32 = 3;
     let bins = (axis.width() / AREA_CHART_COLUMN_WIDTH_PX).max(1);
     let seconds = (axis.end_secs - axis.start_secs) / f64::from(bins);
     let (mut by_version, mut by_phase) =
@@ -141,20 +137,14 @@ pub(crate) fn draw_pool(
     let below = PanelArea { top: above.top + above.height + 10, height: area.height - above.height - 10 };
     draw_panel_labels(canvas, axis, above, name, "Ready nodes by version");
     let inks = versions.iter().map(|version| version_color(*version, versions)).chain([TEXT_COLOR]).collect_vec();
-    by_version.draw(
-        canvas,
-        axis,
-        above,
-        AREA_CHART_COLUMN_WIDTH_PX,
-        (by_version.max_total() - FLOAT_ROUNDING_TOLERANCE).ceil().max(1.0),
-        &inks,
-    );
+    let axis_max = (by_version.max_total() - FLOAT_ROUNDING_TOLERANCE).ceil().max(1.0);
+    by_version.draw(canvas, axis, above, axis_max, &inks);
     if most <= 0.0 {
         return;
     }
     let most = (most - FLOAT_ROUNDING_TOLERANCE).max(1.0);
     draw_panel_labels(canvas, axis, below, "nodes in progress", &format!("at most {} at once", most.ceil() as u64));
-    by_phase.draw(canvas, axis, below, AREA_CHART_COLUMN_WIDTH_PX, most, &StepPhase::ALL.map(palette::phase_color));
+    by_phase.draw(canvas, axis, below, most, &StepPhase::ALL.map(palette::phase_color));
 }
 
 /// Mean node counts by column and series, for a stacked area chart.
@@ -194,11 +184,10 @@ impl NodeAreaChart {
         canvas: &mut Canvas,
         axis: &TimeAxis,
         area: PanelArea,
-        width: i32,
         axis_max: f64,
         series_colors: &[palette::Rgba],
     ) {
-        let bottom = area.top + area.height;
+        let bottom = area.bottom();
         canvas.fill(axis.left, area.top, axis.width(), area.height, palette::PANEL_COLOR);
         let tops = |column: usize| -> Vec<i32> {
             let mut sum = 0.0;
@@ -216,8 +205,8 @@ impl NodeAreaChart {
         while start < columns {
             let shape = tops(start);
             let end = (start + 1..columns).find(|&column| tops(column) != shape).unwrap_or(columns);
-            let x = axis.left + start as i32 * width;
-            let w = if end == columns { axis.right - x } else { (end - start) as i32 * width };
+            let x = axis.left + start as i32 * AREA_CHART_COLUMN_WIDTH_PX;
+            let w = if end == columns { axis.right - x } else { (end - start) as i32 * AREA_CHART_COLUMN_WIDTH_PX };
             let mut under = 0;
             for (top, &ink) in shape.into_iter().zip(series_colors) {
                 canvas.fill(x, bottom - top, w, top - under, ink);
@@ -225,14 +214,8 @@ impl NodeAreaChart {
             }
             start = end;
         }
-        canvas.text(
-            (axis.left - 6, area.top + 5),
-            &(axis_max.ceil() as u64).to_string(),
-            SMALL_FONT_PX,
-            MUTED_TEXT_COLOR,
-            Align::End,
-        );
-        canvas.text((axis.left - 6, bottom - 5), "0", SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::End);
+        draw_tick_label(canvas, axis, area.top + 5, &(axis_max.ceil() as u64).to_string());
+        draw_tick_label(canvas, axis, bottom - 5, "0");
         canvas.line((axis.left, bottom), (axis.right, bottom), AXIS_LINE_COLOR);
     }
 }

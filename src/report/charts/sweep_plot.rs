@@ -1,25 +1,22 @@
 //! Distributions over seeds: lost requests, upgrade duration, and the share of runs without a loss over time.
 
 pub use super::canvas::DrawError;
-use super::canvas::{Align, Canvas, truncate_to};
+use super::canvas::{Align, CHART_WIDTH_PX, CONTENT_LEFT_PX, Canvas, LABEL_FONT_PX, SMALL_FONT_PX, truncate_to};
 use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{
-    AXIS_LINE_COLOR, BLUE, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, PANEL_COLOR, PURPLE, Rgba, SKY_BLUE,
-    TEXT_COLOR, VERMILLION,
+    AXIS_LINE_COLOR, BLUE, GREEN, GRID_LINE_COLOR, ORANGE, PANEL_COLOR, PURPLE, Rgba, SKY_BLUE, TEXT_COLOR, VERMILLION,
 };
 use crate::base::Collect;
 use crate::prove::compare::Comparison;
 use crate::prove::report::{Proof, ProofStage, SearchMethod};
 use crate::prove::sweep::SeedHistograms;
-use crate::report::charts::panels::{LABEL_FONT_PX, SMALL_FONT_PX};
 use crate::report::figures::{counted, format_duration, rough_duration};
 use crate::statistics::binomial::clopper_pearson;
 
 // The names of earlier releases.
 pub use self::SweepCharts as Pictures;
 
-const CHART_SIZE_PX: (i32, i32) = (1200, 760);
-const CONTENT_X_RANGE_PX: (i32, i32) = (28, 1172);
+const CHART_HEIGHT_PX: i32 = 760;
 /// Pointwise confidence level of the band around the share of runs that have lost no request.
 const CONFIDENCE_BAND_LEVEL: f64 = 0.95;
 const SERIES_COLORS: [Rgba; 6] = [BLUE, ORANGE, GREEN, VERMILLION, SKY_BLUE, PURPLE];
@@ -60,30 +57,19 @@ impl SweepCharts {
         };
         // Truncate each variant's label so that the legend fits in two rows of three entries.
         let label = |rank: usize, label: &str| truncate_to(&format!("#{rank} {label}"), 260, SMALL_FONT_PX, false);
-        SweepCharts::from_sweeps(
-            &name,
-            found.rows.iter().zip(1..).map(|(row, rank)| (label(rank, &row.label), &row.sweep)),
-        )
+        let sweeps = found.rows.iter().zip(1..).map(|(row, rank)| (label(rank, &row.label), &row.sweep));
+        SweepCharts::from_sweeps(&name, sweeps)
     }
     fn from_sweeps<'a>(
         scenario: &str,
         sweeps: impl Iterator<Item = (String, &'a SeedHistograms)>,
     ) -> Option<SweepCharts> {
-        let some = sweeps.filter(|(_, sweep)| sweep.runs() > 0);
-        let mut lines = some
-            .zip(SERIES_COLORS)
-            .map(|((name, sweep), ink)| ChartSeries {
-                name,
-                sweep,
-                color: ink,
-                dash_pattern: DashPattern { series_index: 0, series_count: 1 },
-            })
-            .collect_vec();
-        let all = lines.len() as i32;
-        lines
-            .iter_mut()
-            .zip(0..)
-            .for_each(|(line, place)| line.dash_pattern = DashPattern { series_index: place, series_count: all });
+        let with_runs = sweeps.filter(|(_, sweep)| sweep.runs() > 0).zip(SERIES_COLORS).collect_vec();
+        let series_count = with_runs.len() as i32;
+        let mut lines = Vec::new();
+        for (((name, sweep), color), series_index) in with_runs.into_iter().zip(0..) {
+            lines.push(ChartSeries { name, sweep, color, dash_pattern: DashPattern { series_index, series_count } });
+        }
         (!lines.is_empty()).then(|| SweepCharts(draw_distributions(scenario, &lines)))
     }
     /// Renders the chart as SVG.
@@ -120,19 +106,12 @@ impl PanelFrame {
 }
 
 fn draw_distributions(scenario: &str, lines: &[ChartSeries<'_>]) -> Canvas {
-    let mut canvas = Canvas::new(CHART_SIZE_PX.0, CHART_SIZE_PX.1);
-    let title = truncate_to(&chart_title(scenario, lines), CONTENT_X_RANGE_PX.1 - CONTENT_X_RANGE_PX.0, 22, true);
-    canvas.bold_text((CONTENT_X_RANGE_PX.0, 30), &title, 22, TEXT_COLOR, Align::Start);
+    let mut canvas = Canvas::new(CHART_WIDTH_PX, CHART_HEIGHT_PX);
+    canvas.title(&chart_title(scenario, lines));
     let item = |line: &ChartSeries<'_>| {
         LegendEntry::new(Swatch::Bar, line.color, format!("{} ({})", line.name, counted(line.sweep.runs(), "run")))
     };
-    legend::draw_legend(
-        &mut canvas,
-        CONTENT_X_RANGE_PX.0,
-        50,
-        CONTENT_X_RANGE_PX.1,
-        &[("", lines.iter().map(item).collect_vec())],
-    );
+    legend::draw_legend(&mut canvas, CONTENT_LEFT_PX, 50, &[("", lines.iter().map(item).collect_vec())]);
     draw_lost_requests_cdf(&mut canvas, lines);
     draw_duration_cdf(&mut canvas, lines);
     draw_survival_curve(&mut canvas, lines);
@@ -142,16 +121,10 @@ fn draw_distributions(scenario: &str, lines: &[ChartSeries<'_>]) -> Canvas {
 fn chart_title(scenario: &str, lines: &[ChartSeries<'_>]) -> String {
     match lines {
         [line] => {
-            let (runs, losing) = (line.sweep.runs(), line.sweep.losing());
-            match line.sweep.first_lost.keys().next() {
-                None => format!("{scenario}: no requests lost in {}", counted(runs, "run")),
-                Some(first) => {
-                    format!(
-                        "{scenario}: {losing} of {} lost requests; earliest loss after {}",
-                        counted(runs, "run"),
-                        format_duration(*first as f64)
-                    )
-                }
+            let (runs, losing) = (counted(line.sweep.runs(), "run"), line.sweep.losing());
+            match line.sweep.first_lost.keys().next().map(|seconds| format_duration(*seconds as f64)) {
+                None => format!("{scenario}: no requests lost in {runs}"),
+                Some(first) => format!("{scenario}: {losing} of {runs} lost requests; earliest loss after {first}"),
             }
         }
         lines => {
@@ -162,24 +135,19 @@ fn chart_title(scenario: &str, lines: &[ChartSeries<'_>]) -> String {
 }
 
 fn draw_axes(canvas: &mut Canvas, frame: PanelFrame, title: &str, ticks: &[(i32, String)]) {
-    canvas.fill(
-        frame.x_range.0,
-        frame.y_range.0,
-        frame.x_range.1 - frame.x_range.0,
-        frame.y_range.1 - frame.y_range.0,
-        PANEL_COLOR,
-    );
+    let ((left, right), (top, bottom)) = (frame.x_range, frame.y_range);
+    canvas.fill(left, top, right - left, bottom - top, PANEL_COLOR);
     for percent in [0, 25, 50, 75, 100] {
         let y = frame.y_pixel(f64::from(percent) / 100.0);
-        canvas.line((frame.x_range.0, y), (frame.x_range.1, y), GRID_LINE_COLOR);
-        canvas.text((frame.x_range.0 - 8, y), &format!("{percent}%"), SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::End);
+        canvas.line((left, y), (right, y), GRID_LINE_COLOR);
+        canvas.muted_text((left - 8, y), &format!("{percent}%"), Align::End);
     }
     for (x, text) in ticks {
-        canvas.line((*x, frame.y_range.0), (*x, frame.y_range.1), GRID_LINE_COLOR);
-        canvas.text((*x, frame.y_range.1 + 16), text, SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::Middle);
+        canvas.line((*x, top), (*x, bottom), GRID_LINE_COLOR);
+        canvas.muted_text((*x, bottom + 16), text, Align::Middle);
     }
-    canvas.line((frame.x_range.0, frame.y_range.1), (frame.x_range.1, frame.y_range.1), AXIS_LINE_COLOR);
-    canvas.bold_text((frame.x_range.0, frame.y_range.0 - 16), title, LABEL_FONT_PX, TEXT_COLOR, Align::Start);
+    canvas.line((left, bottom), (right, bottom), AXIS_LINE_COLOR);
+    canvas.bold_text((left, top - 16), title, LABEL_FONT_PX, TEXT_COLOR, Align::Start);
 }
 
 /// The path of a step function, extended to the right edge.
@@ -278,11 +246,8 @@ fn time_ticks(frame: PanelFrame) -> Vec<(i32, String)> {
 
 fn draw_duration_cdf(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
     let longest = lines.iter().filter_map(|line| line.sweep.seconds.keys().next_back()).max().copied();
-    let frame = PanelFrame {
-        x_range: (676, 1172),
-        y_range: (130, 370),
-        x_max: round_time_axis_end(longest.unwrap_or(60) as f64),
-    };
+    let x_max = round_time_axis_end(longest.unwrap_or(60) as f64);
+    let frame = PanelFrame { x_range: (676, 1172), y_range: (130, 370), x_max };
     draw_axes(canvas, frame, "share of upgrades completed within this time", &time_ticks(frame));
     draw_series(canvas, lines, |line| {
         let shares = cumulative_run_shares(line.sweep.seconds.iter(), line.sweep.runs());
@@ -301,13 +266,7 @@ fn draw_survival_curve(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
         _ => "share of runs with no lost requests so far",
     };
     draw_axes(canvas, frame, title, &time_ticks(frame));
-    canvas.text(
-        (frame.x_range.1, frame.y_range.1 + 36),
-        "time since the start of the run",
-        SMALL_FONT_PX,
-        MUTED_TEXT_COLOR,
-        Align::End,
-    );
+    canvas.muted_text((frame.x_range.1, frame.y_range.1 + 36), "time since the start of the run", Align::End);
     if let [line] = lines {
         draw_confidence_band(canvas, frame, line);
     }

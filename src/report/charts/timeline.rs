@@ -7,28 +7,28 @@
 use std::cmp::Reverse;
 
 pub use super::canvas::DrawError;
-use super::canvas::{Align, Canvas, text_width, truncate_to};
-use super::legend::{self, LegendEntry, Swatch};
-use super::palette::{
-    self, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, PANEL_COLOR, TEXT_COLOR, VERMILLION, WHITE,
+use super::canvas::{
+    Align, CHART_WIDTH_PX, CONTENT_LEFT_PX, CONTENT_RIGHT_PX, CONTENT_WIDTH_PX, Canvas, SMALL_FONT_PX, text_width,
+    truncate_to,
 };
+use super::legend::{self, LegendEntry, Swatch};
+use super::palette::{self, GREEN, GRID_LINE_COLOR, ORANGE, PANEL_COLOR, TEXT_COLOR, VERMILLION, WHITE};
+use super::panels::{self, PanelArea, RequestSeries, TimeAxis};
+use super::{fault_marks, rows};
 use crate::base::{Collect, DynSort, Version};
 use crate::observe::trace::Trace;
-use crate::report::charts::panels::{self, PanelArea, RequestSeries, SMALL_FONT_PX, TimeAxis};
-use crate::report::charts::{fault_marks, rows};
 use crate::report::figures::{clock, clock_with_hours, counted, format_count};
-use crate::report::finding::title;
+use crate::report::finding::{node_versions, title};
 use crate::report::history::api_clients::{self, ApiClientSeries};
-use crate::report::history::lanes::{LaneKind, TimelineLane, build_timeline_lanes};
+use crate::report::history::lanes::{LaneKind, TimelineLane, build_timeline_lanes, timeline_start_secs};
 use crate::report::history::series::{self, LostRequestBatch, ReadyPodSeries};
 use crate::report::sections::phase_timeline::phase_with_meaning;
 use crate::sim::Outcome;
 use crate::sim::outcome::{Requests, Verdict};
-use crate::world::messages::fact::{Fact, LossCause};
+use crate::world::messages::fact::{LossCause, StepPhase};
 
-const IMAGE_SIZE_PX: (i32, i32) = (1200, 800);
-const TIME_AXIS_X_RANGE_PX: (i32, i32) = (212, 1172);
-const CONTENT_X_RANGE_PX: (i32, i32) = (28, 1172);
+const CHART_HEIGHT_PX: i32 = 800;
+const TIME_AXIS_LEFT_PX: i32 = 212;
 /// Top of the content below the title and verdict, in pixels.
 const CONTENT_TOP_PX: i32 = 88;
 const PANEL_GAP_PX: i32 = 14;
@@ -64,22 +64,24 @@ struct TimelineData {
 
 fn draw_timeline(outcome: &Outcome, trace: &Trace) -> Canvas {
     let lanes = build_timeline_lanes(outcome, trace);
-    let axis = time_axis(&lanes, trace);
+    let start_secs = timeline_start_secs(&lanes, trace);
+    let end_secs = trace.end.secs_f64().max(start_secs + 1.0);
+    let axis = TimeAxis { left: TIME_AXIS_LEFT_PX, right: CONTENT_RIGHT_PX, start_secs, end_secs };
     let data = TimelineData {
-        versions: all_versions(trace),
+        versions: node_versions(trace),
         apps: series::ready_pod_series(trace, axis.start_secs),
         losses: series::lost_request_batches(trace),
         at_risk_intervals: series::at_risk_intervals(trace),
         clients: api_clients::api_client_series(trace),
         lanes,
     };
-    let mut canvas = Canvas::new(IMAGE_SIZE_PX.0, IMAGE_SIZE_PX.1);
+    let mut canvas = Canvas::new(CHART_WIDTH_PX, CHART_HEIGHT_PX);
     draw_heading(&mut canvas, outcome, trace);
     let legend = legend_rows(outcome, trace, &data);
     // Measure the legend on a scratch canvas, so that it can be aligned with the bottom edge.
-    let height = legend::draw_legend(&mut Canvas::new(0, 0), CONTENT_X_RANGE_PX.0, 0, CONTENT_X_RANGE_PX.1, &legend);
-    let bottom = IMAGE_SIZE_PX.1 - 14 - height;
-    legend::draw_legend(&mut canvas, CONTENT_X_RANGE_PX.0, bottom, CONTENT_X_RANGE_PX.1, &legend);
+    let height = legend::draw_legend(&mut Canvas::new(0, 0), CONTENT_LEFT_PX, 0, &legend);
+    let bottom = CHART_HEIGHT_PX - 14 - height;
+    legend::draw_legend(&mut canvas, CONTENT_LEFT_PX, bottom, &legend);
     draw_panels(&mut canvas, &axis, bottom - 50, outcome, trace, &data);
     canvas
 }
@@ -87,23 +89,17 @@ fn draw_timeline(outcome: &Outcome, trace: &Trace) -> Canvas {
 /// Draws the title, the verdict, and the seed and hashes that identify the run.
 fn draw_heading(canvas: &mut Canvas, outcome: &Outcome, trace: &Trace) {
     let title = title(outcome, Some(trace));
-    let room = CONTENT_X_RANGE_PX.1 - CONTENT_X_RANGE_PX.0;
+    let room = CONTENT_WIDTH_PX;
     let size = [24, 22, 20, 18, 16].into_iter().find(|&size| text_width(&title, size, true) <= room).unwrap_or(16);
-    canvas.bold_text(
-        (CONTENT_X_RANGE_PX.0, 32),
-        &truncate_to(&title, room, size, true),
-        size,
-        TEXT_COLOR,
-        Align::Start,
-    );
+    canvas.bold_text((CONTENT_LEFT_PX, 32), &truncate_to(&title, room, size, true), size, TEXT_COLOR, Align::Start);
     let (word, ink) = match outcome.verdict {
         Verdict::Holds => ("HOLDS", GREEN),
         Verdict::Refuted => ("REFUTED", VERMILLION),
-        Verdict::Undecided => ("UNDECIDED", palette::phase_color(crate::world::messages::fact::StepPhase::Gate)),
+        Verdict::Undecided => ("UNDECIDED", palette::phase_color(StepPhase::Gate)),
     };
     let width = text_width(word, SMALL_FONT_PX, true) + 16;
-    canvas.fill(CONTENT_X_RANGE_PX.0, 54, width, 18, ink);
-    canvas.bold_text((CONTENT_X_RANGE_PX.0 + width / 2, 63), word, SMALL_FONT_PX, WHITE, Align::Middle);
+    canvas.fill(CONTENT_LEFT_PX, 54, width, 18, ink);
+    canvas.bold_text((CONTENT_LEFT_PX + width / 2, 63), word, SMALL_FONT_PX, WHITE, Align::Middle);
     let hash: String = outcome.scenario.hash.chars().take(12).collect();
     let run = format!(
         "seed {}   scenario {hash}   model {}   {}   {}",
@@ -112,41 +108,9 @@ fn draw_heading(canvas: &mut Canvas, outcome: &Outcome, trace: &Trace) {
         counted(outcome.requests.sent, "request"),
         counted(outcome.pods.moves, "pod move")
     );
-    let x = CONTENT_X_RANGE_PX.0 + width + 12;
-    canvas.text(
-        (x, 63),
-        &truncate_to(&run, CONTENT_X_RANGE_PX.1 - x, SMALL_FONT_PX, false),
-        SMALL_FONT_PX,
-        MUTED_TEXT_COLOR,
-        Align::Start,
-    );
-}
-
-/// The time axis, from just before the first upgrade step to the end of the run.
-fn time_axis(lanes: &[TimelineLane], trace: &Trace) -> TimeAxis {
-    let to = trace.end.secs_f64();
-    let starts = lanes.iter().flat_map(|lane| &lane.phases).map(|&((from, _), _)| from);
-    let first = starts.fold(to, f64::min);
-    let first = if first < to { first } else { 0.0 };
-    let from = (first - (to - first) * 0.02).max(0.0);
-    TimeAxis {
-        left: TIME_AXIS_X_RANGE_PX.0,
-        right: TIME_AXIS_X_RANGE_PX.1,
-        start_secs: from,
-        end_secs: to.max(from + 1.0),
-    }
-}
-
-/// All Kubernetes versions in the run, oldest first.
-fn all_versions(trace: &Trace) -> Vec<Version> {
-    let registered = trace.records.iter().filter_map(|record| {
-        let Fact::NodeRegistered { version, .. } = record.fact else { return None };
-        Some(version)
-    });
-    let mut all = trace.versions.iter().copied().chain(registered).collect_vec();
-    all.dyn_sort();
-    all.dedup();
-    all
+    let x = CONTENT_LEFT_PX + width + 12;
+    let run = truncate_to(&run, CONTENT_RIGHT_PX - x, SMALL_FONT_PX, false);
+    canvas.muted_text((x, 63), &run, Align::Start);
 }
 
 /// Draws the panels from `CONTENT_TOP_PX` down to `bottom`, and the time axis below them.
@@ -205,7 +169,7 @@ fn draw_panels(
         panels::draw_ready_pods(canvas, axis, area, app);
     }
     if !left_out.is_empty() {
-        canvas.text((axis.left, note.top + 4), &left_out, SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::Start);
+        canvas.muted_text((axis.left, note.top + 4), &left_out, Align::Start);
     }
     let asked = RequestSeries {
         rates: &series::request_rates(trace),
@@ -253,22 +217,19 @@ fn draw_timeline_grid(canvas: &mut Canvas, axis: &TimeAxis, whole_area: PanelAre
         let x = axis.x_of_time(at);
         canvas.line((x, whole_area.top - 4), (x, bottom + 4), GRID_LINE_COLOR);
         let label = if hours { clock_with_hours(at) } else { clock(at) };
-        canvas.text((x, bottom + 14), &label, SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::Middle);
+        canvas.muted_text((x, bottom + 14), &label, Align::Middle);
         at += step;
     }
     let unit = if hours { "hours:minutes:seconds" } else { "minutes:seconds" };
-    canvas.text((axis.left - 40, bottom + 14), unit, SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::End);
+    canvas.muted_text((axis.left - 40, bottom + 14), unit, Align::End);
 }
 
 /// The smallest round interval, in seconds, that gives at most twelve ticks.
 fn tick_interval(seconds: f64) -> f64 {
     const AXIS_TICK_SECS: [u32; 16] = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 14_400, 43_200];
     let fits = |step: &f64| seconds / step <= 12.0;
-    AXIS_TICK_SECS
-        .into_iter()
-        .map(f64::from)
-        .find(fits)
-        .unwrap_or_else(|| (seconds / 12.0 / 86_400.0).ceil() * 86_400.0)
+    let interval = AXIS_TICK_SECS.into_iter().map(f64::from).find(fits);
+    interval.unwrap_or_else(|| (seconds / 12.0 / 86_400.0).ceil() * 86_400.0)
 }
 
 /// Groups the lanes by node pool, largest first, and merges the smallest pools if there are too many.
@@ -405,7 +366,7 @@ mod tests {
             for (index, one) in words.iter().enumerate() {
                 let (left, right) = one.edges();
                 assert!(
-                    left >= 0 && right <= IMAGE_SIZE_PX.0 && one.y > 8 && one.y < IMAGE_SIZE_PX.1 - 4,
+                    left >= 0 && right <= CHART_WIDTH_PX && one.y > 8 && one.y < CHART_HEIGHT_PX - 4,
                     "{name}: {one:?}"
                 );
                 for other in &words[..index] {
@@ -421,7 +382,7 @@ mod tests {
     fn nothing_is_drawn_outside_the_page() {
         for (name, outcome, trace) in sample_runs() {
             for mark in &draw_timeline(&outcome, &trace).shapes {
-                let inside = |x: i32, y: i32| (0..=IMAGE_SIZE_PX.0).contains(&x) && (0..=IMAGE_SIZE_PX.1).contains(&y);
+                let inside = |x: i32, y: i32| (0..=CHART_WIDTH_PX).contains(&x) && (0..=CHART_HEIGHT_PX).contains(&y);
                 let good = match mark {
                     DrawPrimitive::Fill { x, y, w, h, .. } => inside(*x, *y) && inside(x + w, y + h),
                     DrawPrimitive::Line { from, to, .. } => inside(from.0, from.1) && inside(to.0, to.1),

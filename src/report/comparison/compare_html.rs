@@ -8,7 +8,7 @@ use crate::report::figures::counted;
 use crate::report::layout::command;
 use crate::report::safe::escape_html;
 use crate::report::sections::compare_content::{self as content, MetricTable, VariantStatus};
-use crate::report::sections::{caveats, winner};
+use crate::report::sections::winner;
 use crate::sim::outcome::Verdict;
 
 const HTML_REPORT_CSS: &str = include_str!("compare_html.css");
@@ -19,19 +19,12 @@ pub(crate) fn render_comparison_html(comparison: &Comparison) -> Result<String, 
         figure_html(&compare_plot::chart_without_title(comparison).svg()?, "Cost against duration of each variant");
     let mut body = vec![
         recommendation_html(comparison),
-        section_html(
-            "ranking",
-            "Ranking",
-            &table_html(
-                comparison,
-                &content::ranking_metrics_table(comparison).with_columns_of(content::costs_table(comparison)),
-            ),
-        ),
+        section_html("ranking", "Ranking", &table_html(comparison, &content::ranking_and_costs_table(comparison))),
     ];
-    let risks = content::risks_table(comparison);
-    body.extend(
-        (!risks.columns.is_empty()).then(|| section_html("risks", risks.title, &table_html(comparison, &risks))),
-    );
+    let table_section = |id: &str, table: MetricTable| {
+        (!table.columns.is_empty()).then(|| section_html(id, table.title, &table_html(comparison, &table)))
+    };
+    body.extend(table_section("risks", content::risks_table(comparison)));
     body.push(section_html("cost", "Cost against duration", &chart));
     if let Some(heat_map) = HeatMap::without_title(comparison) {
         let chart = figure_html(&heat_map.svg()?, "Duration of each combination of the two factors");
@@ -44,14 +37,8 @@ pub(crate) fn render_comparison_html(comparison: &Comparison) -> Result<String, 
         body.push(section_html("reproduce", "Reproduce", &command));
     }
     body.push(section_html("variants", "Variants in detail", &variant_details_html(comparison)));
-    for (id, figures) in [
-        ("margins", content::safety_margins_table(comparison)),
-        ("paired", content::same_seed_comparison_table(comparison)),
-    ] {
-        body.extend(
-            (!figures.columns.is_empty()).then(|| section_html(id, figures.title, &table_html(comparison, &figures))),
-        );
-    }
+    body.extend(table_section("margins", content::safety_margins_table(comparison)));
+    body.extend(table_section("paired", content::same_seed_comparison_table(comparison)));
     Ok(format!(
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n<meta name=\"viewport\" \
          content=\"width=device-width, initial-scale=1\">\n<meta http-equiv=\"Content-Security-Policy\" \
@@ -97,11 +84,8 @@ const fn status_css_class(status: VariantStatus) -> &'static str {
 
 fn status_badge_html(comparison: &Comparison, variant_index: usize) -> String {
     let status = VariantStatus::for_ranked_variant(comparison, variant_index);
-    format!(
-        "<span class=\"badge {}\">{}</span>",
-        status_css_class(status),
-        status.short_label(&comparison.rows[variant_index])
-    )
+    let label = status.short_label(&comparison.rows[variant_index]);
+    format!("<span class=\"badge {}\">{label}</span>", status_css_class(status))
 }
 
 fn recommendation_html(comparison: &Comparison) -> String {
@@ -113,7 +97,7 @@ fn recommendation_html(comparison: &Comparison) -> String {
     let mut figures = String::new();
     if let Some(row) = comparison.rows.first().filter(|_| comparison.winner.is_some()) {
         headline = format!("Use {}", row.label);
-        let table = content::ranking_metrics_table(comparison).with_columns_of(content::costs_table(comparison));
+        let table = content::ranking_and_costs_table(comparison);
         // The recommendation's text already gives the ranking criteria, so its summary tiles show only duration and
         // cost.
         let start = table.columns.iter().position(|column| column.short_heading == "duration").unwrap_or_default();
@@ -155,22 +139,15 @@ fn table_html(comparison: &Comparison, table: &MetricTable) -> String {
 }
 
 fn assumptions_html(comparison: &Comparison) -> String {
-    let before = comparison.existing_problems.iter().map(|problem| ("Before the upgrade", problem.clone()));
-    let notes = caveats::labeled_caveat_paragraphs(&comparison.caveats, comparison.verdict())
-        .into_iter()
-        .chain(content::labeled_assumptions(comparison));
-    let notes = [("Method", content::ranking_method_text(comparison))].into_iter().chain(notes).chain(before);
+    let method = ("Method", content::ranking_method_text(comparison));
+    let notes = [method].into_iter().chain(content::assumptions_section_notes(comparison));
     let notes: String =
         notes.map(|(label, note)| format!("<dt>{label}</dt><dd>{}</dd>\n", escape_html(&note))).collect();
-    let rows: String = (comparison.differences.iter())
-        .map(|it| {
-            format!(
-                "<tr><th scope=\"row\"><code>{}</code></th><td>{}</td></tr>\n",
-                escape_html(&it.key),
-                escape_html(&it.message)
-            )
-        })
-        .collect();
+    let mut rows = String::new();
+    for difference in &comparison.differences {
+        let (key, message) = (escape_html(&difference.key), escape_html(&difference.message));
+        rows += &format!("<tr><th scope=\"row\"><code>{key}</code></th><td>{message}</td></tr>\n");
+    }
     let differences = match rows.is_empty() {
         true => "<p class=\"note\">No default differs between the variants, and none ignores a setting.</p>".to_owned(),
         false => format!("<h3>Differences that you did not choose</h3>\n<table class=\"differences\">\n{rows}</table>"),
@@ -181,11 +158,8 @@ fn assumptions_html(comparison: &Comparison) -> String {
 fn variant_details_html(comparison: &Comparison) -> String {
     let card = |(index, row): (usize, &crate::prove::compare::VariantResult)| {
         let item = |line: &String| {
-            format!(
-                "<li{}>{}</li>",
-                if line.starts_with(' ') { " class=\"nested\"" } else { "" },
-                escape_html(line.trim())
-            )
+            let class = if line.starts_with(' ') { " class=\"nested\"" } else { "" };
+            format!("<li{class}>{}</li>", escape_html(line.trim()))
         };
         format!(
             "<article id=\"variant-{rank}\"><h3><span>{rank}. {}</span> {}</h3>\n<p class=\"settings\">{}</p>\n\

@@ -6,15 +6,12 @@ use crate::report::charts::heat_map::HeatMap;
 use crate::report::formats::markdown::escape_md;
 use crate::report::layout::command;
 use crate::report::sections::compare_content::{self as content, MetricTable, VariantStatus};
-use crate::report::sections::{caveats, winner};
+use crate::report::sections::winner;
 use crate::sim::outcome::Verdict;
 
 pub(crate) fn render_comparison_markdown(comparison: &Comparison) -> String {
-    let mut blocks = vec![format!(
-        "# {}: {}",
-        escape_md(&comparison.scenario.name),
-        escape_md(&winner::comparison_headline(comparison))
-    )];
+    let headline = winner::comparison_headline(comparison);
+    let mut blocks = vec![format!("# {}: {}", escape_md(&comparison.scenario.name), escape_md(&headline))];
     if comparison.verdict() == Verdict::Undecided {
         blocks.push(format!("**Undecided:** {}.", content::UNDECIDED_VERDICT_WARNING));
     }
@@ -25,23 +22,17 @@ pub(crate) fn render_comparison_markdown(comparison: &Comparison) -> String {
     blocks.extend(
         winner::ranking_warnings(comparison).iter().map(|caution| format!("> **Caution:** {}", escape_md(caution))),
     );
-    blocks.push(markdown_table(
-        comparison,
-        "Ranking",
-        &content::ranking_metrics_table(comparison).with_columns_of(content::costs_table(comparison)),
-    ));
-    let risks = content::risks_table(comparison);
-    blocks.extend((!risks.columns.is_empty()).then(|| markdown_table(comparison, risks.title, &risks)));
+    blocks.push(markdown_table(comparison, "Ranking", &content::ranking_and_costs_table(comparison)));
+    let table_section =
+        |table: MetricTable| (!table.columns.is_empty()).then(|| markdown_table(comparison, table.title, &table));
+    blocks.extend(table_section(content::risks_table(comparison)));
     blocks.push("![Cost against duration, with the unsafe variants marked](compare.svg)".to_owned());
     blocks.extend(
         HeatMap::can_be_drawn_for(comparison).then(|| "![Heat map of the two factors](heat-map.svg)".to_owned()),
     );
     blocks.extend(["## Assumptions".to_owned(), escape_md(&content::ranking_method_text(comparison))]);
-    let before = comparison.existing_problems.iter().map(|problem| ("Before the upgrade", problem.clone()));
-    let notes = caveats::labeled_caveat_paragraphs(&comparison.caveats, comparison.verdict())
-        .into_iter()
-        .chain(content::labeled_assumptions(comparison));
-    blocks.push(bullet_list(notes.chain(before).map(|(label, note)| format!("**{label}:** {}", escape_md(&note)))));
+    let notes = content::assumptions_section_notes(comparison).into_iter();
+    blocks.push(bullet_list(notes.map(|(label, note)| format!("**{label}:** {}", escape_md(&note)))));
     if !comparison.differences.is_empty() {
         let rows = comparison
             .differences
@@ -53,12 +44,8 @@ pub(crate) fn render_comparison_markdown(comparison: &Comparison) -> String {
     if !comparison.command.is_empty() {
         blocks.push(format!("## Reproduce\n\n    {}", command::shell_quoted_line(&comparison.command)));
     }
-    for figures in [content::safety_margins_table(comparison), content::same_seed_comparison_table(comparison)]
-        .iter()
-        .filter(|it| !it.columns.is_empty())
-    {
-        blocks.push(markdown_table(comparison, figures.title, figures));
-    }
+    blocks.extend(table_section(content::safety_margins_table(comparison)));
+    blocks.extend(table_section(content::same_seed_comparison_table(comparison)));
     blocks.push("## Variants".to_owned());
     for (index, row) in comparison.rows.iter().enumerate() {
         blocks.push(format!("### {}. {}", index + 1, escape_md(&row.name)));

@@ -2,7 +2,7 @@
 
 use crate::base::Collect;
 use crate::lab::{LabProgress, StudentProgressRow};
-use crate::report::formats::table::{CsvCell, csv_text as csv};
+use crate::report::formats::table::{CsvCell, csv_text};
 use crate::report::terminal::class_text::lab_state_label;
 
 const LAB_CSV_HEADER: [&str; 7] = ["student", "lab", "title", "state", "hints", "folder", "problem"];
@@ -30,7 +30,8 @@ pub(crate) fn lab_status_csv(rows: &[StudentProgressRow]) -> String {
             CsvCell::text(row.problem.as_deref().unwrap_or_default()),
         ]
     };
-    let text = csv(LAB_CSV_HEADER, rows.iter().map(cells)).expect("could not write the lab results as CSV to memory");
+    let text =
+        csv_text(LAB_CSV_HEADER, rows.iter().map(cells)).expect("could not write the lab results as CSV to memory");
     format!("{BYTE_ORDER_MARK}{text}")
 }
 

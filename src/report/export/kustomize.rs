@@ -46,19 +46,11 @@ fn placeholder_manifests(workload: &Workload) -> Vec<Value> {
     });
     let template = json!({ "metadata": { "labels": labels }, "spec": { "containers": [container] } });
     let selector = json!({ "matchLabels": labels });
-    let mut objects = vec![object(
-        &workload.api,
-        &workload.kind,
-        &workload.name,
-        json!({ "selector": selector, "template": template }),
-    )];
+    let spec = json!({ "selector": selector, "template": template });
+    let mut objects = vec![object(&workload.api, &workload.kind, &workload.name, spec)];
     if let Some(port) = workload.port.as_ref().and_then(|port| port.parse::<u16>().ok()) {
-        objects.push(object(
-            "v1",
-            "Service",
-            &workload.app,
-            json!({ "selector": labels, "ports": [{ "port": port }] }),
-        ));
+        let spec = json!({ "selector": labels, "ports": [{ "port": port }] });
+        objects.push(object("v1", "Service", &workload.app, spec));
     }
     if let Some((api, name)) = &workload.budget {
         objects.push(object(api, "PodDisruptionBudget", name, json!({ "minAvailable": 1, "selector": selector })));

@@ -13,7 +13,6 @@ use crate::report::json;
 use crate::sim::Outcome;
 use crate::world::messages::fact::Fact;
 
-/// This format's entry in the catalogue of output formats.
 pub static FORMAT: Format = Format {
     name: "trace",
     file: "trace.json",
@@ -80,15 +79,11 @@ fn trace_counter_events(trace: &Trace) -> Vec<Json> {
     };
     let mut events = Vec::new();
     for app in series::ready_pod_series(trace, 0.0) {
-        events.extend(
-            app.steps.iter().map(|(at, ready)| counter(&format!("ready pods: {}", app.app), *at, json!(ready))),
-        );
+        let name = format!("ready pods: {}", app.app);
+        events.extend(app.steps.iter().map(|(at, ready)| counter(&name, *at, json!(ready))));
     }
-    events.extend(
-        series::etcd_failure_tolerance(trace)
-            .iter()
-            .map(|(at, margin)| counter("etcd failure tolerance", *at, json!(margin))),
-    );
+    let tolerance = series::etcd_failure_tolerance(trace);
+    events.extend(tolerance.iter().map(|(at, margin)| counter("etcd failure tolerance", *at, json!(margin))));
     events
 }
 

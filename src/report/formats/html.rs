@@ -3,7 +3,6 @@
 use super::{Format, RenderedResult, ResultOrigin};
 use crate::report::replay;
 
-/// This format's entry in the catalogue of output formats.
 pub static FORMAT: Format = Format {
     name: "html",
     file: "report.html",

@@ -13,7 +13,6 @@ use crate::sim::Outcome;
 use crate::sim::findings::{Finding, ObjectName};
 use crate::sim::outcome::Verdict;
 
-/// This format's entry in the catalogue of output formats.
 pub static FORMAT: Format = Format {
     name: "junit",
     file: "junit.xml",
@@ -46,11 +45,8 @@ fn render_junit_xml(run_or_proof: RenderedResult<'_>, origin: ResultOrigin<'_>) 
 /// A failed test case for each finding, a skipped case if the finding is accepted, and a passed case for each safe
 /// workload.
 fn workload_suite(scenario: &str, findings: &[Finding], safe: &[ObjectName]) -> TestSuite {
-    let case = |object: &ObjectName, status| {
-        let mut case = TestCase::new(object.to_string(), status);
-        case.set_classname(format!("{scenario}.workloads"));
-        case
-    };
+    let class = format!("{scenario}.workloads");
+    let case = |object: &ObjectName, status| test_case(&class, &object.to_string(), status);
     let failed = findings.iter().map(|finding| {
         let location = finding.location.iter().cloned();
         let parts = location.chain([
@@ -82,9 +78,7 @@ fn junit_cases_for_run(outcome: &Outcome) -> Vec<TestCase> {
         let messages = broken.iter().map(|reason| reason.message.as_str()).collect_vec();
         let causes = broken.iter().map(|reason| causal_chain_text(&reason.cause));
         let causes = causes.chain(next_steps_text(&suggested_next_steps(outcome))).collect_vec();
-        let mut case = TestCase::new(name, junit_case_status(&messages.join("; "), &causes.join("\n\n")));
-        case.set_classname(class.as_str());
-        case
+        test_case(&class, name, junit_case_status(&messages.join("; "), &causes.join("\n\n")))
     };
     names.into_iter().map(case).collect_vec()
 }
@@ -98,17 +92,13 @@ fn junit_cases_for_proof(proof: &Proof) -> Vec<TestCase> {
         let causes =
             found.map(|found| causal_chain_text(&[&found.plans_own.faults[..], &found.plans_own.chain].concat()));
         let causes = causes.into_iter().chain(next_steps_text(&proof.next)).collect_vec();
-        let mut case = TestCase::new(name, junit_case_status(refuted, &causes.join("\n\n")));
-        case.set_classname(class.as_str());
-        case
+        test_case(&class, &name, junit_case_status(refuted, &causes.join("\n\n")))
     };
     let mut cases = proof.stages.iter().map(stage).collect_vec();
     if proof.verdict == Verdict::Undecided {
         let mut open = TestCaseStatus::non_success(NonSuccessKind::Error);
         open.set_message(proof.open_questions().map(|(_, message)| message).collect_vec().join("; "));
-        let mut case = TestCase::new("proof reaches a verdict", open);
-        case.set_classname(class.as_str());
-        cases.push(case);
+        cases.push(test_case(&class, "proof reaches a verdict", open));
     }
     cases
 }
@@ -120,6 +110,12 @@ fn causal_chain_text(cause: &[String]) -> String {
 
 fn next_steps_text(steps: &[String]) -> Option<String> {
     (!steps.is_empty()).then(|| format!("Next steps:\n{}", steps.join("\n")))
+}
+
+fn test_case(class: &str, name: &str, status: TestCaseStatus) -> TestCase {
+    let mut case = TestCase::new(name, status);
+    case.set_classname(class);
+    case
 }
 
 /// A JUnit failure status with `message`, or a success status if `message` is empty.

@@ -5,6 +5,7 @@ use crate::base::Collect;
 use crate::prove::Proof;
 use crate::report::figures::{format_count, format_duration, instant, reformat_timestamp};
 use crate::report::safe::escaped;
+use crate::report::sections::end_state::upgrade_result_label;
 use crate::report::sections::hints::suggested_next_steps;
 use crate::report::sections::{caveats, finding_list, reasons, risk_text};
 use crate::sim::Outcome;
@@ -12,7 +13,6 @@ use crate::sim::caveats::Caveats;
 use crate::sim::findings::Finding;
 use crate::sim::outcome::Verdict;
 
-/// This format's entry in the catalogue of output formats.
 pub static FORMAT: Format = Format {
     name: "markdown",
     file: "summary.md",
@@ -117,22 +117,8 @@ fn causal_chain_lines(cause: &[String]) -> Vec<String> {
 
 /// The Markdown lines of the "Next steps" list. Empty if there are no steps.
 fn next_steps_lines(steps: &[String]) -> Vec<String> {
-    let lines = steps.iter().map(|next| format!("- {}", escape_md(next)));
-    if steps.is_empty() {
-        Vec::new()
-    } else {
-        [String::new(), "Next steps:".to_owned(), String::new()].into_iter().chain(lines).collect_vec()
-    }
-}
-
-fn upgrade_result_label(result: crate::sim::outcome::UpgradeResult) -> &'static str {
-    use crate::sim::outcome::UpgradeResult;
-    match result {
-        UpgradeResult::Completed => "completed",
-        UpgradeResult::Failed => "failed",
-        UpgradeResult::Stalled => "stalled",
-        UpgradeResult::Horizon => "still running",
-    }
+    let heading = ["", "Next steps:", ""].into_iter().filter(|_| !steps.is_empty()).map(str::to_owned);
+    heading.chain(steps.iter().map(|step| format!("- {}", escape_md(step)))).collect_vec()
 }
 
 fn proof_summary_markdown_lines(proof: &Proof) -> Vec<String> {
@@ -170,20 +156,16 @@ fn proof_summary_markdown_lines(proof: &Proof) -> Vec<String> {
 fn proof_risk_markdown_lines(proof: &Proof) -> Vec<String> {
     let item = |label: &str, body: &str| format!("- **{label}**: {}", escape_md(body));
     let mut lines = vec![String::new()];
-    lines.extend(
-        proof.levels.iter().map(|level| {
-            item(&risk_text::fault_count_label(level.faults), &risk_text::fault_count_result_summary(level))
-        }),
-    );
+    for level in &proof.levels {
+        lines.push(item(&risk_text::fault_count_label(level.faults), &risk_text::fault_count_result_summary(level)));
+    }
     lines.extend(risk_text::skipped_fault_injections_note(proof).map(|note| item("Scope", &note)));
     for (label, risks) in [("Flaw", &proof.risks.flaws), ("Residual risk", &proof.risks.residual_risks)] {
         for risk in risks {
             lines.push(item(label, &risk.title));
-            lines.extend(
-                risk_text::flaw_detail_paragraphs(risk)
-                    .iter()
-                    .map(|(label, body)| format!("  - {label}: {}", escape_md(body))),
-            );
+            for (label, body) in risk_text::flaw_detail_paragraphs(risk) {
+                lines.push(format!("  - {label}: {}", escape_md(&body)));
+            }
         }
     }
     lines.extend(risk_text::failure_rate_note(proof).map(|note| item("Scope", &note)));

@@ -10,7 +10,6 @@ use crate::base::Collect;
 use crate::report::history::series;
 use crate::report::safe::escaped;
 
-/// This format's entry in the catalogue of output formats.
 pub static FORMAT: Format = Format {
     name: "openmetrics",
     file: "metrics.txt",
@@ -30,12 +29,8 @@ fn render_openmetrics(run_or_proof: RenderedResult<'_>, _: ResultOrigin<'_>) -> 
     page.write_family("rollproof_requests_lost", "counter", "Requests lost, by cause.");
     for (client, share) in &outcome.requests.by_client {
         for (cause, lost) in &share.by_cause {
-            page.write_sample(
-                "rollproof_requests_lost_total",
-                &[("client", client), ("cause", cause)],
-                *lost as f64,
-                end,
-            );
+            let labels = [("client", client.as_str()), ("cause", cause.as_str())];
+            page.write_sample("rollproof_requests_lost_total", &labels, *lost as f64, end);
         }
     }
     page.write_family(

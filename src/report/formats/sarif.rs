@@ -14,7 +14,6 @@ use crate::report::json;
 use crate::report::sections::risk_text;
 use crate::sim::findings::Finding;
 
-/// This format's entry in the catalogue of output formats.
 pub static FORMAT: Format = Format {
     name: "sarif",
     file: "result.sarif",

@@ -3,7 +3,6 @@
 use super::table::{CsvCell, csv_text};
 use super::{Format, RenderedResult, ResultOrigin};
 
-/// This format's entry in the catalogue of output formats.
 pub static FORMAT: Format = Format {
     name: "csv-steps",
     file: "steps.csv",

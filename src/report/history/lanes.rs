@@ -2,15 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use super::series::Interval;
 use crate::base::{Collect, DynSort, Id, Version};
 use crate::observe::trace::Trace;
 use crate::sim::Outcome;
 use crate::world::ids::NodeId;
 use crate::world::messages::fact::{Fact, StepPhase};
 use crate::world::store::NodeReady;
-
-/// A time interval as (start, end) in seconds.
-pub(crate) type Interval = (f64, f64);
 
 /// One timeline row: a node such as `workers-2` and its replacements, or the upgrade steps that concern no single node.
 #[derive(Clone, Debug, PartialEq)]
@@ -43,13 +41,13 @@ pub(crate) fn build_timeline_lanes(outcome: &Outcome, trace: &Trace) -> Vec<Time
     let mut places: BTreeMap<String, usize> = BTreeMap::new();
     let mut lane_of: Vec<usize> = Vec::with_capacity(trace.names.nodes.len());
     for (node, label) in trace.names.nodes.entries() {
-        let base = base_node_name(label);
+        let base = without_replacement_number(label);
         let kind = match trace.names.master_of.get(node) {
             Some(Some(_)) => LaneKind::ControlPlane,
             Some(None) | None => LaneKind::Pool(pool_name_from_node_name(base).to_owned()),
         };
         let index = *places.entry(base.to_owned()).or_insert_with(|| {
-            lanes.push(TimelineLane::empty(base, kind));
+            lanes.push(TimelineLane::new(base, kind));
             lanes.len() - 1
         });
         lane_of.push(index);
@@ -61,10 +59,10 @@ pub(crate) fn build_timeline_lanes(outcome: &Outcome, trace: &Trace) -> Vec<Time
     }
     for step in &outcome.upgrade.steps {
         let Some(&phase) = StepPhase::ALL.iter().find(|phase| phase.name() == step.phase) else { continue };
-        let base =
-            if places.contains_key(step.unit.as_str()) { step.unit.as_str() } else { base_node_name(&step.unit) };
+        let unit = step.unit.as_str();
+        let base = if places.contains_key(unit) { unit } else { without_replacement_number(unit) };
         let index = *places.entry(base.to_owned()).or_insert_with(|| {
-            lanes.push(TimelineLane::empty(base, LaneKind::UpgradeSteps));
+            lanes.push(TimelineLane::new(base, LaneKind::UpgradeSteps));
             lanes.len() - 1
         });
         let end = step.end_s.unwrap_or(outcome.sim_seconds);
@@ -78,20 +76,23 @@ pub(crate) fn build_timeline_lanes(outcome: &Outcome, trace: &Trace) -> Vec<Time
     lanes
 }
 
+/// The time at which a run's timeline starts, in seconds: just before the first upgrade step, or 0 without any step.
+pub(crate) fn timeline_start_secs(lanes: &[TimelineLane], trace: &Trace) -> f64 {
+    let end = trace.end.secs_f64();
+    let first_step = lanes.iter().flat_map(|lane| &lane.phases).map(|&((from, _), _)| from).fold(end, f64::min);
+    if first_step < end { (first_step - (end - first_step) * 0.02).max(0.0) } else { 0.0 }
+}
+
 impl TimelineLane {
-    const fn new(label: String, kind: LaneKind) -> TimelineLane {
+    fn new(label: &str, kind: LaneKind) -> TimelineLane {
         TimelineLane {
-            label,
+            label: label.to_owned(),
             kind,
             instance_lifetimes: Vec::new(),
             phases: Vec::new(),
             ready: Vec::new(),
             unready: Vec::new(),
         }
-    }
-
-    fn empty(label: &str, kind: LaneKind) -> TimelineLane {
-        TimelineLane::new(label.to_owned(), kind)
     }
 
     /// Adds the time in which a node ran one version. `unready` lists, in order, when that node was not Ready.
@@ -110,23 +111,19 @@ impl TimelineLane {
 }
 
 /// Strips the replacement number from a node name: `workers-2.1` becomes `workers-2`.
-fn base_node_name(label: &str) -> &str {
-    match label.rsplit_once('.') {
-        Some((base, ordinal)) if !base.is_empty() && is_all_digits(ordinal) => base,
-        Some(_) | None => label,
-    }
+fn without_replacement_number(node_name: &str) -> &str {
+    without_numeric_suffix(node_name, '.')
 }
 
 /// Strips the node number to get the node pool's name: `workers-2` becomes `workers`.
 fn pool_name_from_node_name(node_name: &str) -> &str {
-    match node_name.rsplit_once('-') {
-        Some((base, ordinal)) if !base.is_empty() && is_all_digits(ordinal) => base,
-        Some(_) | None => node_name,
-    }
+    without_numeric_suffix(node_name, '-')
 }
 
-fn is_all_digits(text: &str) -> bool {
-    !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit())
+fn without_numeric_suffix(name: &str, separator: char) -> &str {
+    let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+    let parts = name.rsplit_once(separator).filter(|(base, suffix)| !base.is_empty() && is_number(suffix));
+    parts.map_or(name, |(base, _)| base)
 }
 
 /// Each node's lifetime, split at every version change.
@@ -233,17 +230,8 @@ mod tests {
 
     #[test]
     fn only_numeric_suffixes_are_stripped_from_node_names() {
-        assert_eq!(
-            [base_node_name("workers-2.1"), base_node_name("ip-10.eu"), base_node_name("n.")],
-            ["workers-2", "ip-10.eu", "n."]
-        );
-        assert_eq!(
-            [
-                pool_name_from_node_name("workers-2"),
-                pool_name_from_node_name("gpu"),
-                pool_name_from_node_name("a-b-12")
-            ],
-            ["workers", "gpu", "a-b"]
-        );
+        let nodes = ["workers-2.1", "ip-10.eu", "n."].map(without_replacement_number);
+        assert_eq!(nodes, ["workers-2", "ip-10.eu", "n."]);
+        assert_eq!(["workers-2", "gpu", "a-b-12"].map(pool_name_from_node_name), ["workers", "gpu", "a-b"]);
     }
 }

@@ -1,9 +1,7 @@
 //! Resolves overlapping upgrade phases for display.
 
+use super::series::Interval;
 use crate::base::{Collect, DynSort};
-
-/// A time interval as (start, end) in seconds.
-type Interval = (f64, f64);
 
 /// The visible parts of the phases, in time order. Where phases overlap, the one that started last hides the others.
 pub(crate) fn visible_phases<P: Copy>(phases: &[(Interval, P)]) -> Vec<(Interval, P)> {

@@ -11,6 +11,9 @@ use crate::world::messages::fact::{Fact, LossCause};
 /// A step function: each value holds from its time, in seconds, until the next entry.
 pub(crate) type StepSeries<T> = Vec<(f64, T)>;
 
+/// A time interval as (start, end) in seconds.
+pub(crate) type Interval = (f64, f64);
+
 /// The availability of the Kubernetes API for new requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ApiHealth {

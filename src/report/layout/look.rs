@@ -16,6 +16,13 @@ pub struct TerminalStyle {
     pub columns: usize,
 }
 
+impl TerminalStyle {
+    /// The line width of a report: longer lines are hard to read, and tables do not fit in shorter ones.
+    pub(crate) fn clamped_columns(self) -> usize {
+        self.columns.clamp(60, 130)
+    }
+}
+
 impl From<bool> for TerminalStyle {
     fn from(color: bool) -> TerminalStyle {
         TerminalStyle { color, columns: DEFAULT_COLUMNS }

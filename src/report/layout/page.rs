@@ -4,13 +4,10 @@
 
 use anstyle::{AnsiColor, Style as Ink};
 
+use super::command::shell_quoted_lines;
 use super::look::TerminalStyle;
 use crate::report::safe::{columns, escaped, wrap_verbatim, wrapped};
-
-/// Clamps a terminal's width: longer lines are hard to read, and tables do not fit in shorter ones.
-pub(crate) fn clamp_width(columns: usize) -> usize {
-    columns.clamp(60, 130)
-}
+use crate::sim::outcome::Verdict;
 
 /// The purpose of a text colour. Colour only reinforces what the text already says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,6 +31,14 @@ impl Tone {
     }
 }
 
+pub(crate) const fn verdict_tone_and_label(verdict: Verdict) -> (Tone, &'static str) {
+    match verdict {
+        Verdict::Holds => (Tone::Success, "✓ HOLDS"),
+        Verdict::Refuted => (Tone::Failure, "✗ REFUTED"),
+        Verdict::Undecided => (Tone::Warning, "? UNDECIDED"),
+    }
+}
+
 /// A text report under construction.
 #[derive(Debug)]
 pub(crate) struct Page {
@@ -46,7 +51,7 @@ impl Page {
     /// Creates an empty page for a terminal with these settings.
     pub(crate) fn new(look: impl Into<TerminalStyle>) -> Page {
         let look = look.into();
-        Page::with_width(clamp_width(look.columns), look.color)
+        Page::with_width(look.clamped_columns(), look.color)
     }
 
     /// Creates an empty page that is exactly `columns` wide.
@@ -124,6 +129,14 @@ impl Page {
         for line in lines {
             self.text.push_str(line);
             self.text.push('\n');
+        }
+    }
+
+    /// Appends an empty line and the command that reproduces the report, unless `words` is empty.
+    pub(crate) fn reproduce_command(&mut self, label: &str, words: &[String]) {
+        if !words.is_empty() {
+            self.blank_line();
+            self.verbatim(&shell_quoted_lines(label, words));
         }
     }
 

@@ -2,7 +2,7 @@
 //!
 //! In runs with thousands of pods, individual pods are not visible, so periodic ready-pod counts replace their changes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
 
@@ -235,8 +235,10 @@ struct ReadyPodCounts<'a> {
     ready: Vec<bool>,
     ready_by_node: BTreeMap<NodeId, i64>,
     ready_by_app: BTreeMap<AppId, i64>,
-    /// The nodes and workloads whose ready-pod counts have changed since those counts were last emitted.
-    changed: (Vec<NodeId>, Vec<AppId>),
+    /// The nodes whose ready-pod counts have changed since those counts were last emitted.
+    changed_nodes: BTreeSet<NodeId>,
+    /// The workloads whose ready-pod counts have changed since those counts were last emitted.
+    changed_apps: BTreeSet<AppId>,
     /// The minimum simulated time between two emitted ready-pod counts, in seconds.
     emit_interval_secs: f64,
     last_emitted_secs: f64,
@@ -249,7 +251,8 @@ impl<'a> ReadyPodCounts<'a> {
             trace,
             ready_by_node: BTreeMap::new(),
             ready_by_app: BTreeMap::new(),
-            changed: (Vec::new(), Vec::new()),
+            changed_nodes: BTreeSet::new(),
+            changed_apps: BTreeSet::new(),
             emit_interval_secs: (trace.end.secs_f64() / MAX_SAMPLES_PER_SERIES).max(1.0),
             last_emitted_secs: 0.0,
             ready: vec![false; ready.len()],
@@ -257,7 +260,8 @@ impl<'a> ReadyPodCounts<'a> {
         for (place, ready) in ready.into_iter().enumerate() {
             crowd.set_ready(PodId::from_index(place), ready);
         }
-        crowd.changed = (Vec::new(), Vec::new());
+        crowd.changed_nodes.clear();
+        crowd.changed_apps.clear();
         crowd
     }
 
@@ -279,22 +283,17 @@ impl<'a> ReadyPodCounts<'a> {
         let by = if ready { 1 } else { -1 };
         if let Some(Some(node)) = self.trace.hosts.get(pod) {
             *self.ready_by_node.entry(*node).or_default() += by;
-            self.changed.0.push(*node);
+            self.changed_nodes.insert(*node);
         }
         if let Some(app) = self.trace.names.app_of.get(pod) {
             *self.ready_by_app.entry(*app).or_default() += by;
-            self.changed.1.push(*app);
+            self.changed_apps.insert(*app);
         }
     }
 
     fn flush(&mut self, at: f64, changes: &mut Vec<Json>) {
-        let (mut nodes, mut apps) = std::mem::take(&mut self.changed);
-        nodes.dyn_sort();
-        nodes.dedup();
-        apps.dyn_sort();
-        apps.dedup();
-        let on = nodes.into_iter().map(|node| json!([at, "count", node.0, self.ready_by_node.get(&node)]));
-        changes.extend(on);
+        let (nodes, apps) = (std::mem::take(&mut self.changed_nodes), std::mem::take(&mut self.changed_apps));
+        changes.extend(nodes.into_iter().map(|node| json!([at, "count", node.0, self.ready_by_node.get(&node)])));
         changes.extend(apps.into_iter().map(|app| json!([at, "readyof", app.0, self.ready_by_app.get(&app)])));
         self.last_emitted_secs = at;
     }

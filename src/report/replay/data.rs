@@ -1,5 +1,7 @@
 //! The data that the script of the HTML replay page reads.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use serde::Serialize;
 use serde_json::Value as Json;
 
@@ -11,15 +13,16 @@ use super::{events, findings};
 use crate::base::{Collect, Id};
 use crate::observe::trace::Trace;
 use crate::report::charts::palette;
-use crate::report::history::lanes::build_timeline_lanes;
+use crate::report::history::lanes::{TimelineLane, build_timeline_lanes, timeline_start_secs};
 use crate::report::history::series;
 use crate::report::sections::caveats;
+use crate::report::sections::end_state::upgrade_result_label;
 use crate::report::sections::finding_list::affected_workload_count_text;
 use crate::report::sections::hints::suggested_next_steps;
 use crate::report::sections::phase_timeline::phase_with_meaning;
 use crate::report::sections::versions::pool_name_from_node_label;
 use crate::sim::Outcome;
-use crate::sim::outcome::{Share, UpgradeResult, Verdict};
+use crate::sim::outcome::{Share, Verdict};
 use crate::world::ids::NodeId;
 use crate::world::messages::fact::StepPhase;
 use crate::world::messages::fact::{Fact, LossCause};
@@ -60,7 +63,7 @@ pub(super) struct ReplayData {
     loss_times: Vec<(f64, u64)>,
     changes: Vec<Json>,
     events: Vec<Json>,
-    chains: std::collections::BTreeMap<usize, Vec<usize>>,
+    chains: BTreeMap<usize, Vec<usize>>,
     left: usize,
 }
 
@@ -128,9 +131,6 @@ struct ReplayWorkload {
 pub(super) fn replay_data(outcome: &Outcome, trace: &Trace, command: &str) -> ReplayData {
     let detail = trace.names.pods.len() <= MAX_PODS_SHOWN_INDIVIDUALLY;
     let lanes = build_timeline_lanes(outcome, trace);
-    let starts = lanes.iter().flat_map(|lane| &lane.phases).map(|&((from, _), _)| from);
-    let end = trace.end.secs_f64();
-    let first = starts.fold(end, f64::min);
     let etcd = outcome.etcd.is_some();
     let listed = events::event_list(trace, detail, etcd);
     let color = |phase| {
@@ -152,8 +152,8 @@ pub(super) fn replay_data(outcome: &Outcome, trace: &Trace, command: &str) -> Re
         phase_colors: StepPhase::ALL.iter().map(|phase| color(*phase)).collect_vec(),
         phase_legend: StepPhase::ALL.iter().map(|phase| phase_with_meaning(phase.name())).collect_vec(),
         losses: LossCause::ALL.iter().map(|loss| loss.name()).collect_vec(),
-        start: if first < end { round_to_microseconds((first - (end - first) * 0.02).max(0.0)) } else { 0.0 },
-        end: round_to_microseconds(end),
+        start: round_to_microseconds(timeline_start_secs(&lanes, trace)),
+        end: round_to_microseconds(trace.end.secs_f64()),
         masters: trace.masters,
         etcd,
         detail,
@@ -162,15 +162,7 @@ pub(super) fn replay_data(outcome: &Outcome, trace: &Trace, command: &str) -> Re
         apps: replay_workloads(trace),
         groups: trace.names.groups.iter().map(|name| escape_control_chars(name)).collect_vec(),
         faults: trace.names.faults.iter().map(|name| escape_control_chars(name)).collect_vec(),
-        lanes: lanes
-            .iter()
-            .map(|lane| {
-                lane.phases.iter().map(|((a, b), phase)| {
-                    (round_to_microseconds(*a), round_to_microseconds(*b), upgrade_phase_index(*phase))
-                })
-            })
-            .map(Iterator::collect)
-            .collect_vec(),
+        lanes: lanes.iter().map(rounded_phases).collect_vec(),
         exposures: series::at_risk_intervals(trace)
             .into_iter()
             .map(|(a, b)| (round_to_microseconds(a), round_to_microseconds(b)))
@@ -184,6 +176,13 @@ pub(super) fn replay_data(outcome: &Outcome, trace: &Trace, command: &str) -> Re
         chains: listed.causal_chains,
         left: listed.omitted_count,
     }
+}
+
+/// Each upgrade phase of a timeline row, as its start and end in seconds and its index in `StepPhase::ALL`.
+fn rounded_phases(lane: &TimelineLane) -> Vec<(f64, f64, usize)> {
+    let rounded =
+        |&((from, to), phase)| (round_to_microseconds(from), round_to_microseconds(to), upgrade_phase_index(phase));
+    lane.phases.iter().map(rounded).collect_vec()
 }
 
 pub(super) fn escape_control_chars(text: &str) -> String {
@@ -236,11 +235,11 @@ fn to_replay_reason(reason: &crate::sim::outcome::Reason) -> VerdictReason {
 }
 
 fn replay_nodes(trace: &Trace) -> Vec<ReplayNode> {
-    let (mut launched, mut registers) = (vec![false; trace.names.nodes.len()], vec![false; trace.names.nodes.len()]);
+    let (mut launched, mut registers) = (BTreeSet::new(), BTreeSet::new());
     for record in &trace.records {
         match record.fact {
-            Fact::MachineLaunched { node } => set_node_flag(&mut launched, node),
-            Fact::NodeRegistered { node, .. } => set_node_flag(&mut registers, node),
+            Fact::MachineLaunched { node } => _ = launched.insert(node),
+            Fact::NodeRegistered { node, .. } => _ = registers.insert(node),
             _ => {}
         }
     }
@@ -258,23 +257,17 @@ fn replay_nodes(trace: &Trace) -> Vec<ReplayNode> {
         let at_end = trace.versions.get(node).copied();
         // A node that registers again without being launched was upgraded in place, so it started at the oldest
         // version.
-        let version = if registers[node.index()] && !launched[node.index()] { from.or(at_end) } else { at_end };
+        let version = if registers.contains(&node) && !launched.contains(&node) { from.or(at_end) } else { at_end };
         ReplayNode {
             name: escape_control_chars(name),
             pool: if master.is_some() { String::new() } else { escape_control_chars(pool_name_from_node_label(name)) },
             master: master.map_or(-1, |master| i64::from(master.0)),
             version: version.map_or(String::new(), |version| version.to_string()),
-            first: !launched[node.index()],
+            first: !launched.contains(&node),
             pods: ready[node.index()],
         }
     };
     trace.names.nodes.entries().map(node).collect_vec()
-}
-
-fn set_node_flag(flags_by_node: &mut [bool], node: NodeId) {
-    if let Some(marked) = flags_by_node.get_mut(node.index()) {
-        *marked = true;
-    }
 }
 
 fn replay_pods(trace: &Trace) -> Vec<ReplayPod> {
@@ -326,13 +319,7 @@ fn summary_tables(outcome: &Outcome) -> Vec<ReplaySummaryTable> {
         causes.push(row(&["none", "0"]));
     }
     let upgrade = &outcome.upgrade;
-    let ended = match upgrade.result {
-        UpgradeResult::Completed => "completed",
-        UpgradeResult::Failed => "failed",
-        UpgradeResult::Stalled => "stalled",
-        UpgradeResult::Horizon => "still running",
-    };
-    let mut plan = vec![vec!["result".to_owned(), ended.to_owned()]];
+    let mut plan = vec![vec!["result".to_owned(), upgrade_result_label(upgrade.result).to_owned()]];
     plan.push(vec!["duration".to_owned(), clock(upgrade.seconds)]);
     plan.extend(upgrade.blocker.iter().map(|why| vec!["blocked by".to_owned(), escape_control_chars(why)]));
     plan.push(vec!["pods moved".to_owned(), format_count(outcome.pods.moves)]);

@@ -8,10 +8,9 @@ use crate::prove::compare::{Comparison, FinalState, PairedComparison, VariantRes
 use crate::prove::drawn::RunEnding;
 use crate::prove::risk::Chance;
 use crate::report::figures::{counted, format_count, format_duration, reformat_timestamp, short_length};
-use crate::report::sections::risk_text;
+use crate::report::sections::{caveats, risk_text};
 use crate::sim::outcome::NodeCount;
 
-const MISSING_METRIC_CELL_TEXT: &str = "-";
 const NOT_OBSERVABLE_CELL_TEXT: &str = "n/o";
 
 /// The most flaws (avoidable harm from faults) that are listed for one variant.
@@ -86,33 +85,35 @@ pub(crate) struct MetricTable {
     pub(crate) columns: Vec<MetricColumn>,
 }
 
-/// Builds a table column for one metric, or returns `None` if no variant has the metric.
-fn build_metric_column<T>(
-    items: &[T],
-    [short, long, meaning]: [&'static str; 3],
-    placeholder: &str,
-    cell_text: impl Fn(&T) -> Option<String>,
-) -> Option<MetricColumn> {
-    let cells = items.iter().map(cell_text).collect_vec();
-    cells.iter().any(Option::is_some).then(|| MetricColumn {
-        short_heading: short,
-        long_heading: long,
-        definition: (!meaning.is_empty()).then_some(meaning),
-        cells: cells.into_iter().map(|cell_text| cell_text.unwrap_or_else(|| placeholder.to_owned())).collect_vec(),
-    })
+/// The headings and the definition of a table column. `definition` is empty if the heading explains itself.
+struct Metric {
+    short_heading: &'static str,
+    long_heading: &'static str,
+    definition: &'static str,
+    /// The cell's text for a variant that has no value.
+    placeholder: &'static str,
 }
 
-fn build_metric_table<const N: usize>(
-    title: &'static str,
-    note: &str,
-    columns: [Option<MetricColumn>; N],
-) -> MetricTable {
-    MetricTable {
-        title,
-        note: note.to_owned(),
-        first_row_index: 0,
-        columns: columns.into_iter().flatten().collect_vec(),
+impl Metric {
+    const fn new(short_heading: &'static str, long_heading: &'static str, definition: &'static str) -> Metric {
+        Metric { short_heading, long_heading, definition, placeholder: "-" }
     }
+
+    /// Builds the column with one cell for each item, or returns `None` if no item has a value.
+    fn column<T>(self, items: &[T], cell_text: impl Fn(&T) -> Option<String>) -> Option<MetricColumn> {
+        let cells = items.iter().map(cell_text).collect_vec();
+        cells.iter().any(Option::is_some).then(|| MetricColumn {
+            short_heading: self.short_heading,
+            long_heading: self.long_heading,
+            definition: (!self.definition.is_empty()).then_some(self.definition),
+            cells: cells.into_iter().map(|cell| cell.unwrap_or_else(|| self.placeholder.to_owned())).collect_vec(),
+        })
+    }
+}
+
+fn build_metric_table(title: &'static str, note: &str, columns: Vec<Option<MetricColumn>>) -> MetricTable {
+    let columns = columns.into_iter().flatten().collect_vec();
+    MetricTable { title, note: note.to_owned(), first_row_index: 0, columns }
 }
 
 /// A variant's median upgrade duration, or how its upgrade ends if it never completes.
@@ -131,35 +132,23 @@ pub(crate) fn format_amount_or_lower_bound(row: &VariantResult, amount: f64) -> 
 /// The table of the metrics that the ranking is based on.
 pub(crate) fn ranking_metrics_table(comparison: &Comparison) -> MetricTable {
     let (rows, of_seeds) = (&comparison.rows, |some: u64| Some(format!("{some}/{}", comparison.seeds)));
-    let failed = ["failed", "Failed", "counts the seeds that violate an objective"];
-    let at_risk = ["at risk", "Time at risk", "is how long a request could have been lost"];
-    let p95 = ["p95", "p95", "is the 95th percentile of the duration"];
-    let faults = ["faults", "Faults fired", "counts the faults that fired during the upgrade, over all seeds"];
+    let failed = Metric::new("failed", "Failed", "counts the seeds that violate an objective");
+    let at_risk = Metric::new("at risk", "Time at risk", "is how long a request could have been lost");
+    let p95 = Metric::new("p95", "p95", "is the 95th percentile of the duration");
+    let faults =
+        Metric::new("faults", "Faults fired", "counts the faults that fired during the upgrade, over all seeds");
     let has_faults = rows.iter().any(|row| row.faults_fired > 0 || !row.faults_missed.is_empty());
-    let columns = [
-        build_metric_column(rows, failed, MISSING_METRIC_CELL_TEXT, |row| of_seeds(row.refuted)),
-        build_metric_column(rows, ["complete", "Completed", ""], MISSING_METRIC_CELL_TEXT, |row| {
-            of_seeds(row.completed)
-        }),
-        build_metric_column(rows, faults, MISSING_METRIC_CELL_TEXT, |row| {
-            has_faults.then(|| format_count(row.faults_fired))
-        }),
-        build_metric_column(rows, ["lost", "Requests lost", ""], MISSING_METRIC_CELL_TEXT, |row| {
-            Some(format_count(row.lost.median as u64))
-        }),
-        build_metric_column(rows, at_risk, MISSING_METRIC_CELL_TEXT, |row| Some(short_length(row.exposed_s.median))),
-        build_metric_column(rows, ["duration", "Duration", ""], MISSING_METRIC_CELL_TEXT, |row| {
-            Some(median_duration_text(row))
-        }),
-        build_metric_column(rows, p95, MISSING_METRIC_CELL_TEXT, |row| {
-            (row.completed > 0).then(|| short_length(row.seconds.high))
-        }),
+    let columns = vec![
+        failed.column(rows, |row| of_seeds(row.refuted)),
+        Metric::new("complete", "Completed", "").column(rows, |row| of_seeds(row.completed)),
+        faults.column(rows, |row| has_faults.then(|| format_count(row.faults_fired))),
+        Metric::new("lost", "Requests lost", "").column(rows, |row| Some(format_count(row.lost.median as u64))),
+        at_risk.column(rows, |row| Some(short_length(row.exposed_s.median))),
+        Metric::new("duration", "Duration", "").column(rows, |row| Some(median_duration_text(row))),
+        p95.column(rows, |row| (row.completed > 0).then(|| short_length(row.seconds.high))),
     ];
-    build_metric_table(
-        "Request loss and duration",
-        "Requests and times are medians. Only a completed upgrade has a duration.",
-        columns,
-    )
+    let note = "Requests and times are medians. Only a completed upgrade has a duration.";
+    build_metric_table("Request loss and duration", note, columns)
 }
 
 /// The table of flaws and residual risks (avoidable and unavoidable harm from faults). It has no columns unless that
@@ -168,17 +157,13 @@ pub(crate) fn risks_table(comparison: &Comparison) -> MetricTable {
     let rows = &comparison.rows;
     let odds =
         |chance: Option<Chance>| chance.map_or_else(|| "none".to_owned(), |it| risk_text::format_odds(it.chance));
-    let flaws = ["flaws", "Flaws", "counts the ways in which one fault does avoidable harm"];
-    let of_flaw = ["flaw chance", "Chance of a flaw", "is the chance of such harm per upgrade"];
-    let residual = ["residual chance", "Chance of a residual risk", "is that of harm that no plan avoids"];
-    let columns = [
-        build_metric_column(rows, flaws, MISSING_METRIC_CELL_TEXT, |row| {
-            Some(format_count(row.risk.as_ref()?.flaws.len() as u64))
-        }),
-        build_metric_column(rows, of_flaw, MISSING_METRIC_CELL_TEXT, |row| Some(odds(row.risk.as_ref()?.flaw_total))),
-        build_metric_column(rows, residual, MISSING_METRIC_CELL_TEXT, |row| {
-            Some(odds(row.risk.as_ref()?.residual_total))
-        }),
+    let flaws = Metric::new("flaws", "Flaws", "counts the ways in which one fault does avoidable harm");
+    let of_flaw = Metric::new("flaw chance", "Chance of a flaw", "is the chance of such harm per upgrade");
+    let residual = Metric::new("residual chance", "Chance of a residual risk", "is that of harm that no plan avoids");
+    let columns = vec![
+        flaws.column(rows, |row| Some(format_count(row.risk.as_ref()?.flaws.len() as u64))),
+        of_flaw.column(rows, |row| Some(odds(row.risk.as_ref()?.flaw_total))),
+        residual.column(rows, |row| Some(odds(row.risk.as_ref()?.residual_total))),
     ];
     let note =
         comparison.failure_rate.map(|rate| format!("Chances assume that {}.", risk_text::describe_fault_rate(rate)));
@@ -188,51 +173,53 @@ pub(crate) fn risks_table(comparison: &Comparison) -> MetricTable {
 /// The comparison table of maintenance windows used, extra capacity and its price.
 pub(crate) fn costs_table(comparison: &Comparison) -> MetricTable {
     let rows = &comparison.rows;
-    let windows = ["windows", "Windows", "is the number of maintenance windows needed at the 95th percentile"];
-    let peak = ["peak nodes", "Peak extra nodes", "is the most nodes above the normal cluster size in any run"];
-    let hours = ["node-hours", "Extra node-hours", "is the mean use above that size"];
-    let cost = ["cost", "Cost", "is the price of those node-hours"];
-    let columns = [
-        build_metric_column(rows, windows, MISSING_METRIC_CELL_TEXT, |row| row.maintenance_windows.map(format_count)),
-        build_metric_column(rows, peak, MISSING_METRIC_CELL_TEXT, |row| Some(format_count(row.peak_extra_nodes))),
-        build_metric_column(rows, hours, MISSING_METRIC_CELL_TEXT, |row| {
-            Some(format_amount_or_lower_bound(row, row.extra_node_hours))
-        }),
-        build_metric_column(rows, cost, MISSING_METRIC_CELL_TEXT, |row| {
-            row.extra_cost.map(|cost| format_amount_or_lower_bound(row, cost))
-        }),
+    let windows =
+        Metric::new("windows", "Windows", "is the number of maintenance windows needed at the 95th percentile");
+    let peak =
+        Metric::new("peak nodes", "Peak extra nodes", "is the most nodes above the normal cluster size in any run");
+    let hours = Metric::new("node-hours", "Extra node-hours", "is the mean use above that size");
+    let cost = Metric::new("cost", "Cost", "is the price of those node-hours");
+    let columns = vec![
+        windows.column(rows, |row| row.maintenance_windows.map(format_count)),
+        peak.column(rows, |row| Some(format_count(row.peak_extra_nodes))),
+        hours.column(rows, |row| Some(format_amount_or_lower_bound(row, row.extra_node_hours))),
+        cost.column(rows, |row| row.extra_cost.map(|cost| format_amount_or_lower_bound(row, cost))),
     ];
     let never_ends = rows.iter().any(|row| row.endings.keys().any(|ending| !ending.is_final()));
     let note = "\"+\" marks an upgrade that never ends, and is counted only until the simulation stops.";
     build_metric_table("Capacity and cost", if never_ends { note } else { "" }, columns)
 }
 
+/// The columns of [`ranking_metrics_table`] followed by those of [`costs_table`], for reports that are wide enough.
+pub(crate) fn ranking_and_costs_table(comparison: &Comparison) -> MetricTable {
+    let (mut table, costs) = (ranking_metrics_table(comparison), costs_table(comparison));
+    table.columns.extend(costs.columns);
+    MetricTable { note: format!("{} {}", table.note, costs.note), ..table }
+}
+
 /// The comparison table that shows how close each variant came to an outage.
 pub(crate) fn safety_margins_table(comparison: &Comparison) -> MetricTable {
     let rows = &comparison.rows;
-    let tolerance = [
+    let tolerance = Metric::new(
         "tolerance",
         "etcd tolerance",
         "is the lowest number of further etcd members that could have failed (negative if quorum was lost)",
-    ];
-    let gap = ["API gap", "API gap", "is the longest API server outage"];
-    let moves = ["moves/pod", "Moves per pod", "is the number of replacement pods created per pod"];
-    let ready = ["min ready", "Lowest Ready share", "is the lowest share of Ready pods in any workload"];
-    let no_return = [
+    );
+    let gap = Metric::new("API gap", "API gap", "is the longest API server outage");
+    let moves = Metric::new("moves/pod", "Moves per pod", "is the number of replacement pods created per pod");
+    let ready = Metric::new("min ready", "Lowest Ready share", "is the lowest share of Ready pods in any workload");
+    let no_return = Metric::new(
         "no return",
         "Point of no return",
         "is the time until a control-plane node runs the new version and cannot be rolled back",
-    ];
-    let columns = [
-        build_metric_column(rows, tolerance, NOT_OBSERVABLE_CELL_TEXT, |row| {
-            row.quorum_margin.map(|margin| format!("{margin:+}"))
-        }),
-        build_metric_column(rows, gap, NOT_OBSERVABLE_CELL_TEXT, |row| row.api_gap_s.map(short_length)),
-        build_metric_column(rows, moves, MISSING_METRIC_CELL_TEXT, |row| Some(format!("{:.1}", row.moves_per_pod))),
-        build_metric_column(rows, ready, MISSING_METRIC_CELL_TEXT, |row| {
-            row.min_ready.as_ref().map(|(_, share)| format!("{:.0}%", share * 100.0))
-        }),
-        build_metric_column(rows, no_return, MISSING_METRIC_CELL_TEXT, |row| row.no_return_s.map(short_length)),
+    );
+    let hidden_if_managed = |metric| Metric { placeholder: NOT_OBSERVABLE_CELL_TEXT, ..metric };
+    let columns = vec![
+        hidden_if_managed(tolerance).column(rows, |row| row.quorum_margin.map(|margin| format!("{margin:+}"))),
+        hidden_if_managed(gap).column(rows, |row| row.api_gap_s.map(short_length)),
+        moves.column(rows, |row| Some(format!("{:.1}", row.moves_per_pod))),
+        ready.column(rows, |row| row.min_ready.as_ref().map(|(_, share)| format!("{:.0}%", share * 100.0))),
+        no_return.column(rows, |row| row.no_return_s.map(short_length)),
     ];
     let is_hidden =
         columns.iter().flatten().flat_map(|column| &column.cells).any(|cell| cell == NOT_OBSERVABLE_CELL_TEXT);
@@ -246,19 +233,16 @@ pub(crate) fn same_seed_comparison_table(comparison: &Comparison) -> MetricTable
     let range = |interval: Option<(f64, f64)>| {
         interval.map(|(low, high)| format!("{}..{}", signed_duration(low), signed_duration(high)))
     };
-    let worse = ["worse", "Worse", "counts the seeds that refute this variant but not the first"];
-    let better = ["better", "Better", "counts the reverse"];
-    let p = ["p", "p", "is the p-value of that difference (exact McNemar test, Holm-corrected over all pairs)"];
-    let columns = [
-        build_metric_column(pairs, worse, MISSING_METRIC_CELL_TEXT, |pair: &PairedComparison| {
-            Some(format_count(pair.only.1))
-        }),
-        build_metric_column(pairs, better, MISSING_METRIC_CELL_TEXT, |pair| Some(format_count(pair.only.0))),
-        build_metric_column(pairs, p, MISSING_METRIC_CELL_TEXT, |pair| Some(format!("{:.3}", pair.p))),
-        build_metric_column(pairs, ["at risk", "Time at risk", ""], MISSING_METRIC_CELL_TEXT, |pair| {
-            range(pair.exposed_s)
-        }),
-        build_metric_column(pairs, ["duration", "Duration", ""], MISSING_METRIC_CELL_TEXT, |pair| range(pair.seconds)),
+    let worse = Metric::new("worse", "Worse", "counts the seeds that refute this variant but not the first");
+    let better = Metric::new("better", "Better", "counts the reverse");
+    let p =
+        Metric::new("p", "p", "is the p-value of that difference (exact McNemar test, Holm-corrected over all pairs)");
+    let columns = vec![
+        worse.column(pairs, |pair: &PairedComparison| Some(format_count(pair.only.1))),
+        better.column(pairs, |pair| Some(format_count(pair.only.0))),
+        p.column(pairs, |pair| Some(format!("{:.3}", pair.p))),
+        Metric::new("at risk", "Time at risk", "").column(pairs, |pair| range(pair.exposed_s)),
+        Metric::new("duration", "Duration", "").column(pairs, |pair| range(pair.seconds)),
     ];
     let note = format!(
         "Times are median differences from the first variant, each with its own {} confidence interval.",
@@ -277,12 +261,6 @@ impl MetricTable {
     pub(crate) fn legend(&self, heading: fn(&MetricColumn) -> &'static str) -> String {
         let definitions = self.columns.iter().filter_map(|it| Some(format!("\"{}\" {}.", heading(it), it.definition?)));
         definitions.chain([self.note.clone()]).collect_vec().join(" ").trim_end().to_owned()
-    }
-
-    /// Appends the columns of another table that has the same rows.
-    pub(crate) fn with_columns_of(mut self, other: MetricTable) -> MetricTable {
-        self.columns.extend(other.columns);
-        MetricTable { note: format!("{} {}", self.note, other.note), ..self }
     }
 
     /// For each row, its variant's index in the ranking and its cells.
@@ -321,6 +299,14 @@ pub(crate) fn labeled_assumptions(comparison: &Comparison) -> Vec<(&'static str,
     settings.chain(kinds).chain(shared).chain(warned.into_iter().map(warning)).collect_vec()
 }
 
+/// The labelled notes of the Assumptions section in a comparison's Markdown and HTML reports.
+pub(crate) fn assumptions_section_notes(comparison: &Comparison) -> Vec<(&'static str, String)> {
+    let mut notes = caveats::labeled_caveat_paragraphs(&comparison.caveats, comparison.verdict());
+    notes.extend(labeled_assumptions(comparison));
+    notes.extend(comparison.existing_problems.iter().map(|problem| ("Before the upgrade", problem.clone())));
+    notes
+}
+
 /// Lines that explain a variant's result. An indented line belongs to the line before it.
 pub(crate) fn variant_detail_lines(row: &VariantResult, seeds: u64) -> Vec<String> {
     let mut lines = row.mechanism.iter().map(|line| reformat_timestamp(line)).collect_vec();
@@ -336,17 +322,12 @@ pub(crate) fn variant_detail_lines(row: &VariantResult, seeds: u64) -> Vec<Strin
         lines.push(format!("and {} in the JSON result", counted(more as u64, "more flaw")));
     }
     if let Some(state) = &row.final_state {
-        lines.push(upgrade_end_state_text(
-            state,
-            row.mechanism.iter().any(|line| mentions_upgrade_blocker(line, state)),
-        ));
+        let is_explained =
+            state.blocker.as_ref().is_some_and(|blocker| row.mechanism.iter().any(|line| line.contains(blocker)));
+        lines.push(upgrade_end_state_text(state, is_explained));
         lines.extend(state.nodes.iter().map(|nodes| format!("  {}", describe_node_group_state(nodes))));
     }
     lines
-}
-
-fn mentions_upgrade_blocker(line: &str, state: &FinalState) -> bool {
-    state.blocker.as_ref().is_some_and(|blocker| line.contains(blocker.as_str()))
 }
 
 fn upgrade_end_state_text(state: &FinalState, is_explained: bool) -> String {

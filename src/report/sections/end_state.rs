@@ -25,6 +25,15 @@ fn describe_fired_fault(fault: &FiredFault) -> String {
     format!("{}{times}{late}", fault.fault)
 }
 
+pub(crate) const fn upgrade_result_label(result: UpgradeResult) -> &'static str {
+    match result {
+        UpgradeResult::Completed => "completed",
+        UpgradeResult::Failed => "failed",
+        UpgradeResult::Stalled => "stalled",
+        UpgradeResult::Horizon => "still running",
+    }
+}
+
 /// Prints the maintenance windows and extra capacity used and, if the upgrade did not complete, the state of the nodes.
 pub(crate) fn print_end_state_section(page: &mut Page, outcome: &Outcome) {
     if let Some(windows) = outcome.upgrade.maintenance_windows {

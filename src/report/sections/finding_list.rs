@@ -19,7 +19,7 @@ const MAX_FINDINGS_LISTED_IN_FULL: usize = 60;
 const MAX_FINDINGS_LISTED_PER_CAUSE: usize = 5;
 const FINDING_DETAIL_INDENT: &str = "        ";
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct FindingListOptions {
     /// Whether to print numbers of lost requests, which mislead if the request rate is only assumed.
     pub(crate) shows_lost_requests: bool,
@@ -95,18 +95,11 @@ fn lost_requests_suffix(finding: &Finding, listing: FindingListOptions) -> Strin
 
 fn print_finding(page: &mut Page, finding: &Finding, listing: FindingListOptions) {
     let (tone, label) = severity_label(finding);
-    print_title_with_location(
-        page,
-        tone,
-        label,
-        &format!("{}{}", finding.title(), lost_requests_suffix(finding, listing)),
-        finding,
-    );
+    let title = finding.title() + &lost_requests_suffix(finding, listing);
+    print_title_with_location(page, tone, label, &title, finding);
     if finding.accepted && !finding.is_tolerated {
-        return page.paragraph(
-            FINDING_DETAIL_INDENT,
-            &format!("Accepted as {}, so it does not affect the verdict.", finding.id),
-        );
+        let note = format!("Accepted as {}, so it does not affect the verdict.", finding.id);
+        return page.paragraph(FINDING_DETAIL_INDENT, &note);
     }
     page.paragraph(FINDING_DETAIL_INDENT, &finding.description());
     page.paragraph(FINDING_DETAIL_INDENT, &fix_text(&[finding]));

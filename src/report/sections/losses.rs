@@ -19,10 +19,8 @@ const LOSS_BAR_MAX_WIDTH_COLUMNS: u64 = 14;
 pub(crate) fn print_requests_section(page: &mut Page, outcome: &Outcome) {
     let requests = &outcome.requests;
     if requests.lost == 0 && requests.exposed_s <= 0.0 {
-        page.heading(
-            "REQUESTS",
-            &format!("{} sent, none lost, never at risk of dropping requests", format_count(requests.sent)),
-        );
+        let sent = format_count(requests.sent);
+        page.heading("REQUESTS", &format!("{sent} sent, none lost, never at risk of dropping requests"));
         print_latency_and_unfinished(page, outcome);
         return;
     }
@@ -71,12 +69,9 @@ fn print_loss_breakdown(page: &mut Page, heading: &str, shares: &BTreeMap<String
     hit.dyn_sort_by_key(|(name, share)| (Reverse(share.lost), (*name).clone()));
     for (index, (name, share)) in hit.iter().take(MAX_LOSS_BREAKDOWN_ROWS).enumerate() {
         let before = if index == 0 { heading } else { "" };
-        let (lost, sent) = (format_count(share.lost), format_count(share.sent));
-        page.line(&format!(
-            "  {before:<11}  {} {lost:>9} of {sent:<11} at risk {}",
-            padded(name, 20),
-            format_duration(share.exposed_s)
-        ));
+        let (lost, sent, at_risk) =
+            (format_count(share.lost), format_count(share.sent), format_duration(share.exposed_s));
+        page.line(&format!("  {before:<11}  {} {lost:>9} of {sent:<11} at risk {at_risk}", padded(name, 20)));
     }
     page.append_omitted_count("               ", hit.len().saturating_sub(MAX_LOSS_BREAKDOWN_ROWS), "");
 }
@@ -85,18 +80,11 @@ fn print_latency_and_unfinished(page: &mut Page, outcome: &Outcome) {
     let requests = &outcome.requests;
     let latency = requests.latency_s;
     if requests.ok > 0 {
-        page.line(&format!(
-            "  latency: p50 {}, p99 {}, max {}",
-            format_duration(latency.p50),
-            format_duration(latency.p99),
-            format_duration(latency.max)
-        ));
+        let [p50, p99, max] = [latency.p50, latency.p99, latency.max].map(format_duration);
+        page.line(&format!("  latency: p50 {p50}, p99 {p99}, max {max}"));
     }
     if requests.abandoned > 0 || requests.in_flight > 0 {
-        page.line(&format!(
-            "  cancelled by clients: {}; in flight when the run ended: {}",
-            format_count(requests.abandoned),
-            format_count(requests.in_flight)
-        ));
+        let (cancelled, in_flight) = (format_count(requests.abandoned), format_count(requests.in_flight));
+        page.line(&format!("  cancelled by clients: {cancelled}; in flight when the run ended: {in_flight}"));
     }
 }

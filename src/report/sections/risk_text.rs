@@ -42,11 +42,8 @@ pub(crate) fn print_results_by_fault_count(page: &mut Page, proof: &Proof) {
             Some(Verdict::Undecided) => (Tone::Warning, '?'),
             None => (Tone::Dim, '-'),
         };
-        page.styled_line(
-            tone,
-            &format!("  {sign} {:<9} ", fault_count_label(level.faults)),
-            &fault_count_result_summary(level),
-        );
+        let label = format!("  {sign} {:<9} ", fault_count_label(level.faults));
+        page.styled_line(tone, &label, &fault_count_result_summary(level));
     }
     skipped_fault_injections_note(proof).iter().for_each(|note| page.paragraph("  ", note));
 }

@@ -122,10 +122,8 @@ fn variant_result_phrase(row: &VariantResult, seeds: u64) -> String {
         refuted => format!("violates {} {}", violated_objectives(row), seeds_phrase(refuted, seeds)),
     };
     if row.completed == 0 {
-        return format!(
-            "{objectives}, and its upgrade ends as \"{}\"",
-            most_frequent_failure(row).map_or("", RunEnding::name)
-        );
+        let ending = most_frequent_failure(row).map_or("", RunEnding::name);
+        return format!("{objectives}, and its upgrade ends as \"{ending}\"");
     }
     let partly = if row.completed < seeds { format!(" {}", seeds_phrase(row.completed, seeds)) } else { String::new() };
     let windows = row.maintenance_windows.map(|windows| format!(", {}", counted(windows, "maintenance window")));
@@ -177,11 +175,8 @@ fn why_ranked_lower(row: &VariantResult, lead: &Difference, seeds: u64) -> Optio
 }
 
 fn flaw_count_and_chance(flaw_count: usize, chance: Chance) -> String {
-    format!(
-        "{}, with a chance per upgrade of {}",
-        counted(flaw_count as u64, "flaw"),
-        risk_text::format_chance_with_interval(chance)
-    )
+    let chance = risk_text::format_chance_with_interval(chance);
+    format!("{}, with a chance per upgrade of {chance}", counted(flaw_count as u64, "flaw"))
 }
 
 /// A note that names the safe variant with the fewest extra node-hours, if the winner needs noticeably more.
@@ -246,15 +241,9 @@ fn describe_insignificant_lead(difference: &Difference) -> String {
         ComparedMetric::Length => "duration",
         ComparedMetric::ExtraNodeHours => "extra node-hours",
     };
-    match difference.interval {
+    match difference.interval.map(|(low, high)| (signed_duration(low), signed_duration(high))) {
         None => format!("there are too few seeds to compare their {figure}"),
-        Some((low, high)) => {
-            format!(
-                "the difference in {figure} ({} to {}) is not significant",
-                signed_duration(low),
-                signed_duration(high)
-            )
-        }
+        Some((low, high)) => format!("the difference in {figure} ({low} to {high}) is not significant"),
     }
 }
 

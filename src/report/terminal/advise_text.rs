@@ -5,9 +5,8 @@ use crate::base::Collect;
 use crate::base::words::abbreviated_list;
 use crate::prove::advise::{Advice, AdvisedChange, SeedResults};
 use crate::report::figures::{counted, format_count, format_duration, rough_duration};
-use crate::report::layout::command;
-use crate::report::layout::look::DEFAULT_COLUMNS;
-use crate::report::layout::page::{Page, Tone, clamp_width};
+use crate::report::layout::look::{DEFAULT_COLUMNS, TerminalStyle};
+use crate::report::layout::page::{Page, Tone};
 use crate::report::safe;
 use crate::report::sections::caveats;
 use crate::report::sections::finding_list::{self, FindingListOptions};
@@ -15,7 +14,6 @@ use crate::sim::findings::ObjectName;
 use crate::sim::outcome::{LIMIT, Verdict};
 
 const MAX_WORKLOADS_LISTED_BY_NAME: usize = 8;
-const FINDING_LIST_OPTIONS: FindingListOptions = FindingListOptions { shows_lost_requests: false, lists_all: false };
 
 /// Renders the suggested fixes for a terminal that is 80 columns wide.
 pub fn render(advice: &Advice, style: &Style) -> String {
@@ -24,7 +22,7 @@ pub fn render(advice: &Advice, style: &Style) -> String {
 
 /// Renders the suggested fixes for a terminal that is `columns` wide.
 pub fn render_within(advice: &Advice, style: &Style, columns: usize) -> String {
-    let mut page = Page::with_width(clamp_width(columns), style.color);
+    let mut page = Page::new(TerminalStyle { color: style.color, columns });
     print_verdict(&mut page, advice);
     let (slow, usual): (Vec<_>, Vec<_>) = advice.fixes.iter().partition(|fix| fix.only_with_slow_start);
     for (about, fixes) in [
@@ -33,11 +31,8 @@ pub fn render_within(advice: &Advice, style: &Style, columns: usize) -> String {
     ] {
         if !fixes.is_empty() {
             page.heading("CHANGE", about);
-            finding_list::print_findings_section(
-                &mut page,
-                &fixes.iter().map(|fix| &fix.finding).collect_vec(),
-                FINDING_LIST_OPTIONS,
-            );
+            let findings = fixes.iter().map(|fix| &fix.finding).collect_vec();
+            finding_list::print_findings_section(&mut page, &findings, FindingListOptions::default());
         }
     }
     print_remaining_problems(&mut page, advice);
@@ -47,10 +42,7 @@ pub fn render_within(advice: &Advice, style: &Style, columns: usize) -> String {
         page.blank_line();
         caveats::print_caveats_section(&mut page, &advice.caveats, &advice.existing_problems, advice.verdict);
     }
-    if !style.command.is_empty() {
-        page.blank_line();
-        page.verbatim(&command::shell_quoted_lines("reproduce:", &style.command));
-    }
+    page.reproduce_command("reproduce:", &style.command);
     page.finish()
 }
 
@@ -91,7 +83,7 @@ fn print_verdict(page: &mut Page, advice: &Advice) {
     }
 }
 
-fn failed_seeds_text(results: &SeedResults) -> String {
+pub(super) fn failed_seeds_text(results: &SeedResults) -> String {
     format!("{} of {} failed", format_count(results.failing), counted(results.seeds, "seed"))
 }
 
@@ -107,7 +99,7 @@ fn print_remaining_problems(page: &mut Page, advice: &Advice) {
     if !advice.remains.is_empty() {
         page.heading("REMAINS", "problems that no tested change fixes");
     }
-    finding_list::print_findings_section(page, &advice.findings.iter().collect_vec(), FINDING_LIST_OPTIONS);
+    finding_list::print_findings_section(page, &advice.findings.iter().collect_vec(), FindingListOptions::default());
     for limit in advice.remains.iter().filter(|remains| remains.of == LIMIT) {
         page.paragraph("  ", &limit.why);
     }
@@ -143,12 +135,10 @@ fn print_setting_change_effects(page: &mut Page, changes: &[AdvisedChange]) {
     }
     let mut shown: Vec<&str> = Vec::new();
     for change in changes {
-        if !shown.contains(&key_without_workload_prefix(change)) {
-            shown.push(key_without_workload_prefix(change));
-            page.paragraph(
-                "  ",
-                &format!("{}: {}. Cost: {}.", key_without_workload_prefix(change), change.about, change.cost),
-            );
+        let key = key_without_workload_prefix(change);
+        if !shown.contains(&key) {
+            shown.push(key);
+            page.paragraph("  ", &format!("{key}: {}. Cost: {}.", change.about, change.cost));
         }
     }
 }

@@ -69,11 +69,8 @@ fn print_progress_per_student(rows: &[StudentProgressRow], page: &mut Page) {
     }
     let labs = lab_table_columns(rows);
     let headings: String = labs.iter().map(|lab| format!("{:>3}", lab.heading)).collect();
-    page.styled_line(
-        Tone::Heading,
-        &format!("{}{headings}  passed", padded("student", STUDENT_NAME_WIDTH_COLUMNS)),
-        "",
-    );
+    let header = format!("{}{headings}  passed", padded("student", STUDENT_NAME_WIDTH_COLUMNS));
+    page.styled_line(Tone::Heading, &header, "");
     for (student, own) in students {
         // If a student started the same lab twice, the better result counts.
         let best = |lab: &LabColumn<'_>| {
@@ -89,10 +86,8 @@ fn print_progress_per_student(rows: &[StudentProgressRow], page: &mut Page) {
         if !fits {
             page.line(student);
         }
-        page.line(&format!(
-            "{}{signs}  {passed:>6}",
-            padded(if fits { student } else { "  ↳" }, STUDENT_NAME_WIDTH_COLUMNS)
-        ));
+        let name = padded(if fits { student } else { "  ↳" }, STUDENT_NAME_WIDTH_COLUMNS);
+        page.line(&format!("{name}{signs}  {passed:>6}"));
     }
     page.blank_line();
     page.line("✓ passed   · not passed yet   ! cannot be checked");

@@ -2,9 +2,8 @@
 
 use crate::base::Collect;
 use crate::prove::compare::Comparison;
-use crate::report::layout::command;
-use crate::report::layout::look::DEFAULT_COLUMNS;
-use crate::report::layout::page::{Page, Tone, clamp_width};
+use crate::report::layout::look::{DEFAULT_COLUMNS, TerminalStyle};
+use crate::report::layout::page::{Page, Tone};
 use crate::report::safe::{self, padded};
 use crate::report::sections::compare_content::{self as content, MetricTable, VariantStatus};
 use crate::report::sections::{caveats, winner};
@@ -20,7 +19,8 @@ pub fn render(found: &Comparison, color: bool) -> String {
 
 /// Renders the report of a comparison for a terminal that is `columns` wide. Pass 0 if the width is unknown.
 pub fn within(found: &Comparison, columns: usize, color: bool) -> String {
-    let columns = if columns == 0 { DEFAULT_COLUMNS } else { columns.max(clamp_width(columns)) };
+    let columns =
+        if columns == 0 { DEFAULT_COLUMNS } else { columns.max(TerminalStyle { color, columns }.clamped_columns()) };
     let mut page = Page::with_width(columns, color);
     print_recommendation(&mut page, found);
     let tables = [
@@ -48,10 +48,7 @@ pub fn within(found: &Comparison, columns: usize, color: bool) -> String {
         }
     }
     print_assumptions(&mut page, found);
-    if !found.command.is_empty() {
-        page.blank_line();
-        page.verbatim(&command::shell_quoted_lines("reproduce:", &found.command));
-    }
+    page.reproduce_command("reproduce:", &found.command);
     page.finish()
 }
 
@@ -59,11 +56,8 @@ fn print_recommendation(page: &mut Page, comparison: &Comparison) {
     if comparison.verdict() == Verdict::Undecided {
         page.styled_line(Tone::Warning, "? UNDECIDED: ", content::UNDECIDED_VERDICT_WARNING);
     }
-    page.styled_line(
-        Tone::Heading,
-        &format!("{}: ", comparison.scenario.name),
-        &winner::comparison_headline(comparison),
-    );
+    let headline = winner::comparison_headline(comparison);
+    page.styled_line(Tone::Heading, &format!("{}: ", comparison.scenario.name), &headline);
     winner::ranking_reason_sentences(comparison).iter().for_each(|sentence| page.paragraph("  ", sentence));
     winner::ranking_warnings(comparison).iter().for_each(|sentence| page.paragraph("  ! ", sentence));
     caveats::print_caveats_section(page, &comparison.caveats, &comparison.existing_problems, comparison.verdict());

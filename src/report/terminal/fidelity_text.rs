@@ -75,42 +75,44 @@ fn print_metrics_table(page: &mut Page, setting: &ConfigResult) {
     let busy =
         if judged == setting.repetitions.len() { "" } else { "; the others were excluded because the host was busy" };
     page.styled_line(Tone::Dim, &format!("  {all}, {judged} compared{busy}"), "");
-    let head = ["metric", "measured", "median", "p5 to p95", "p"];
-    print_metric_row(page, Some(Tone::Dim), head.map(str::to_owned), "");
+    let header =
+        MetricRowCells { name: "metric", measured: "measured", median: "median", range: "p5 to p95", p_value: "p" };
+    print_metric_row(page, Some(Tone::Dim), &header, "");
     for row in &setting.rows {
         let tone = match row.verdict {
             MetricVerdict::Off | MetricVerdict::TooWide => Some(Tone::Failure),
             MetricVerdict::Fits | MetricVerdict::NotJudged | MetricVerdict::Fitted => None,
         };
-        let cells = [
-            row.name.clone(),
-            format_measured_values(row),
-            format_metric_value(row.median, row.unit),
-            format_simulated_range(row),
-            p_value_cell_text(row),
-        ];
-        print_metric_row(page, tone, cells, verdict_label(row.verdict));
+        let cells = MetricRowCells {
+            name: &row.name,
+            measured: &format_measured_values(row),
+            median: &format_metric_value(row.median, row.unit),
+            range: &format_simulated_range(row),
+            p_value: &p_value_cell_text(row),
+        };
+        print_metric_row(page, tone, &cells, verdict_label(row.verdict));
     }
 }
 
+struct MetricRowCells<'a> {
+    name: &'a str,
+    measured: &'a str,
+    median: &'a str,
+    range: &'a str,
+    p_value: &'a str,
+}
+
 /// Prints a table row. In a narrow terminal, the metric's name gets its own line.
-fn print_metric_row(
-    page: &mut Page,
-    tone: Option<Tone>,
-    [name, measured, median, range, p]: [String; 5],
-    verdict: &str,
-) {
+fn print_metric_row(page: &mut Page, tone: Option<Tone>, cells: &MetricRowCells<'_>, verdict: &str) {
+    let MetricRowCells { name, measured, median, range, p_value } = *cells;
     let right = |text: &str, room: usize| format!("{}{text}", " ".repeat(room.saturating_sub(columns(text))));
-    let end = if p.is_empty() { verdict.to_owned() } else { format!("{} {verdict}", right(&p, 5)) };
-    let (measured, median, range) = (
-        right(&measured, MEASURED_VALUES_COLUMN_WIDTH),
-        right(&median, MEDIAN_COLUMN_WIDTH),
-        right(&range, SIM_RANGE_COLUMN_WIDTH),
-    );
+    let end = if p_value.is_empty() { verdict.to_owned() } else { format!("{} {verdict}", right(p_value, 5)) };
+    let measured = right(measured, MEASURED_VALUES_COLUMN_WIDTH);
+    let (median, range) = (right(median, MEDIAN_COLUMN_WIDTH), right(range, SIM_RANGE_COLUMN_WIDTH));
     let cells = format!("{measured} {median} {range} {end}");
     let lines = match page.columns() < DEFAULT_COLUMNS {
         true => vec![format!("  {name}"), format!("    {cells}")],
-        false => vec![format!("  {} {cells}", padded(&name, METRIC_NAME_COLUMN_WIDTH))],
+        false => vec![format!("  {} {cells}", padded(name, METRIC_NAME_COLUMN_WIDTH))],
     };
     for line in lines {
         match tone {
@@ -157,14 +159,9 @@ fn format_range(from: &str, to: &str, max_columns: usize) -> String {
 }
 
 fn format_simulated_range(row: &MetricResult) -> String {
-    match (row.low, row.high) {
-        (Some(low), Some(high)) => format_range(
-            &format_metric_value(Some(low), row.unit),
-            &format_metric_value(Some(high), row.unit),
-            SIM_RANGE_COLUMN_WIDTH,
-        ),
-        (None, _) | (_, None) => String::new(),
-    }
+    let Some((low, high)) = row.low.zip(row.high) else { return String::new() };
+    let [low, high] = [low, high].map(|value| format_metric_value(Some(value), row.unit));
+    format_range(&low, &high, SIM_RANGE_COLUMN_WIDTH)
 }
 
 /// Formats a count or a time in seconds in at most seven columns.
@@ -286,10 +283,8 @@ fn print_metric_fit_totals(page: &mut Page, fidelity: &FidelityReport) {
     page.heading("TOTAL", &sum);
     if rows.not_judged + rows.fitted > 0 {
         let (not_judged, fitted) = (rows.not_judged, rows.fitted);
-        page.paragraph(
-            "  ",
-            &format!("not compared: {not_judged} measured on a busy host, {fitted} used to calibrate the model"),
-        );
+        let note = format!("not compared: {not_judged} measured on a busy host, {fitted} used to calibrate the model");
+        page.paragraph("  ", &note);
     }
     let legend = "measured: the measured values, or their minimum and maximum; median and p5 to p95: from the \
                   simulated runs in which the event occurred; times are seconds since the experiment's action; (mid), \

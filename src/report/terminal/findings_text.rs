@@ -2,8 +2,8 @@
 
 use crate::base::Collect;
 use crate::prove::checks::StaticFinding;
-use crate::report::layout::look::DEFAULT_COLUMNS;
-use crate::report::layout::page::{Page, clamp_width};
+use crate::report::layout::look::{DEFAULT_COLUMNS, TerminalStyle};
+use crate::report::layout::page::Page;
 
 // The names of earlier releases.
 pub use self::{SharedFinding as Shared, group_similar as shared};
@@ -47,7 +47,7 @@ pub fn render(findings: &[StaticFinding]) -> String {
 
 /// Renders each finding with its suggested fix, for a terminal that is `columns` wide.
 pub fn render_within(findings: &[StaticFinding], columns: usize) -> String {
-    let mut page = Page::with_width(clamp_width(columns), false);
+    let mut page = Page::new(TerminalStyle { color: false, columns });
     print_findings(&mut page, findings);
     page.finish()
 }

@@ -2,12 +2,13 @@
 
 use serde::Serialize;
 
+use super::advise_text::failed_seeds_text;
 use crate::base::words::abbreviated_list;
 use crate::config::escape::shell_quote;
 use crate::prove::patch::{Patch, PatchTrial, PatchVerdicts};
-use crate::report::figures::{counted, format_count};
+use crate::report::figures::counted;
 use crate::report::layout::look::TerminalStyle;
-use crate::report::layout::page::{Page, Tone};
+use crate::report::layout::page::{Page, verdict_tone_and_label};
 use crate::report::safe::columns;
 use crate::sim::outcome::Verdict;
 
@@ -67,7 +68,7 @@ pub fn headline(delivery: &WrittenPatch<'_>, complete: Verdict, look: TerminalSt
         return String::new();
     }
     let mut page = Page::new(look);
-    let (tone, word) = verdict_label(verdict);
+    let (tone, word) = verdict_tone_and_label(verdict);
     let manual = counted(delivery.patch.manual.len() as u64, "change");
     page.styled_line(tone, word, &format!(" with the patch alone: {manual} must be made by hand (see PATCH)"));
     page.finish()
@@ -90,11 +91,8 @@ pub fn render(delivery: &WrittenPatch<'_>, look: TerminalStyle) -> String {
         page.line("  Left to do by hand:");
     }
     patch.manual.iter().take(MAX_LISTED_MANUAL_CHANGES).for_each(|change| page.paragraph("  - ", &change.instruction));
-    page.append_omitted_count(
-        "  ",
-        patch.manual.len().saturating_sub(MAX_LISTED_MANUAL_CHANGES),
-        " (see --output json)",
-    );
+    let omitted = patch.manual.len().saturating_sub(MAX_LISTED_MANUAL_CHANGES);
+    page.append_omitted_count("  ", omitted, " (see --output json)");
     if delivery.folder.is_some() {
         print_instructions(&mut page, delivery);
     }
@@ -116,10 +114,8 @@ fn print_instructions(page: &mut Page, WrittenPatch { patch, apply, .. }: &Writt
         page.line("  Check before you merge:");
     }
     for note in &patch.notes {
-        page.paragraph(
-            "  - ",
-            &format!("{}: {}", abbreviated_list(&note.objects, MAX_LISTED_OBJECT_NAMES, "more object"), note.message),
-        );
+        let objects = abbreviated_list(&note.objects, MAX_LISTED_OBJECT_NAMES, "more object");
+        page.paragraph("  - ", &format!("{objects}: {}", note.message));
     }
     for procedure in apply {
         page.blank_line();
@@ -155,26 +151,13 @@ fn wrap_command(words: &[String], width: usize) -> Vec<String> {
     lines
 }
 
-const fn verdict_label(verdict: Verdict) -> (Tone, &'static str) {
-    match verdict {
-        Verdict::Holds => (Tone::Success, "✓ HOLDS"),
-        Verdict::Refuted => (Tone::Failure, "✗ REFUTED"),
-        Verdict::Undecided => (Tone::Warning, "? UNDECIDED"),
-    }
-}
-
 fn print_patch_test_result(page: &mut Page, trial: &PatchTrial, condition: &str) {
-    let (tone, word) = verdict_label(trial.verdict);
-    let seeds = format!("{} of {} failed", format_count(trial.figures.failing), counted(trial.figures.seeds, "seed"));
+    let (tone, word) = verdict_tone_and_label(trial.verdict);
+    let seeds = failed_seeds_text(&trial.figures);
     page.styled_line(tone, &format!("  {word}"), &format!(" {condition}: {seeds}"));
     if !trial.affected.is_empty() {
-        page.paragraph(
-            "    ",
-            &format!(
-                "still at risk of dropping requests: {}",
-                abbreviated_list(&trial.affected, MAX_LISTED_OBJECT_NAMES, "more workload")
-            ),
-        );
+        let workloads = abbreviated_list(&trial.affected, MAX_LISTED_OBJECT_NAMES, "more workload");
+        page.paragraph("    ", &format!("still at risk of dropping requests: {workloads}"));
     } else if let Some(objection) = trial.caveats.objection().filter(|_| trial.figures.failing == 0) {
         page.paragraph("    ", &objection);
     } else if let Some(reason) = &trial.reason {

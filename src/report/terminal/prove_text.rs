@@ -9,9 +9,8 @@ use crate::prove::counterexample::Counterexample;
 use crate::prove::report::{ProofStage, SearchMethod};
 use crate::prove::shortcuts::ShortcutChecks;
 use crate::report::figures::{counted, format_count, format_duration, instant, reformat_timestamp};
-use crate::report::layout::command;
-use crate::report::layout::look::DEFAULT_COLUMNS;
-use crate::report::layout::page::{Page, Tone, clamp_width};
+use crate::report::layout::look::{DEFAULT_COLUMNS, TerminalStyle};
+use crate::report::layout::page::{Page, Tone, verdict_tone_and_label};
 use crate::report::sections::finding_list::{self, FindingListOptions};
 use crate::report::sections::{caveats, risk_text};
 use crate::sim::outcome::Verdict;
@@ -28,11 +27,11 @@ pub fn render(proof: &Proof, style: &Style) -> String {
 
 /// Renders the report of a proof (a search over seeds and faults) for a terminal that is `columns` wide.
 pub fn render_within(proof: &Proof, style: &Style, columns: usize) -> String {
-    let mut page = Page::with_width(clamp_width(columns), style.color);
+    let mut page = Page::new(TerminalStyle { color: style.color, columns });
     print_verdict(&mut page, proof);
     if !proof.findings.is_empty() {
         page.blank_line();
-        let listing = FindingListOptions { shows_lost_requests: false, lists_all: false };
+        let listing = FindingListOptions::default();
         finding_list::print_findings_section(&mut page, &proof.findings.iter().collect_vec(), listing);
     }
     risk_text::print_plan_flaws(&mut page, proof);
@@ -50,10 +49,7 @@ pub fn render_within(proof: &Proof, style: &Style, columns: usize) -> String {
     print_failure_probability(&mut page, proof);
     print_objectives(&mut page, proof);
     print_control_runs(&mut page, proof);
-    if !style.command.is_empty() {
-        page.blank_line();
-        page.verbatim(&command::shell_quoted_lines("reproduce:", &style.command));
-    }
+    page.reproduce_command("reproduce:", &style.command);
     page.finish()
 }
 
@@ -91,12 +87,8 @@ fn proof_next_steps(proof: &Proof) -> Vec<String> {
 }
 
 fn print_verdict(page: &mut Page, proof: &Proof) {
-    let (tone, head) = match proof.verdict {
-        Verdict::Holds => (Tone::Success, "✓ HOLDS: "),
-        Verdict::Refuted => (Tone::Failure, "✗ REFUTED: "),
-        Verdict::Undecided => (Tone::Warning, "? UNDECIDED: "),
-    };
-    page.styled_line(tone, head, &format!("{}, {}", proof.scenario.name, proof.strategy));
+    let (tone, label) = verdict_tone_and_label(proof.verdict);
+    page.styled_line(tone, &format!("{label}: "), &format!("{}, {}", proof.scenario.name, proof.strategy));
     // Print the summary sentence if the verdict is undecided or there are no results by fault count. In other cases
     // those results and the list of avoidable harm from faults explain the verdict.
     if proof.verdict == Verdict::Undecided || proof.levels.is_empty() {
@@ -143,10 +135,8 @@ fn print_failure_cause(page: &mut Page, counterexample: &Counterexample) {
 
 fn print_counterexample(page: &mut Page, counterexample: &Counterexample) {
     let how = if counterexample.tries == 0 { "not minimized" } else { "minimized scenario" };
-    page.heading(
-        "COUNTEREXAMPLE",
-        &format!("{how}: violates {} at {}", counterexample.law, instant(counterexample.at_s)),
-    );
+    let summary = format!("{how}: violates {} at {}", counterexample.law, instant(counterexample.at_s));
+    page.heading("COUNTEREXAMPLE", &summary);
     match counterexample.shrunk.len() {
         0 if counterexample.tries == 0 => {}
         0 => page.paragraph("  ", "the scenario could not be reduced any further"),
@@ -175,16 +165,13 @@ fn print_search_stages(page: &mut Page, proof: &Proof) {
     for stage in &proof.stages {
         let faults = risk_text::fault_count_label(stage.faults);
         page.paragraph(&format!("  {faults:<9} "), &proof_stage_summary(stage, proof));
-        let tally = &stage.tally;
-        for (kinds, counts) in
-            tally.by_kind.iter().filter(|(_, counts)| counts.refuted > 0).take(MAX_LISTED_FAULT_KINDS)
-        {
+        let failing = stage.tally.by_kind.iter().filter(|(_, counts)| counts.refuted > 0).collect_vec();
+        for (kinds, counts) in failing.iter().take(MAX_LISTED_FAULT_KINDS) {
             let of =
                 format!("{} of {} runs with {kinds} failed", format_count(counts.refuted), format_count(counts.runs));
             page.paragraph("            - ", &of);
         }
-        let left =
-            tally.by_kind.values().filter(|counts| counts.refuted > 0).count().saturating_sub(MAX_LISTED_FAULT_KINDS);
+        let left = failing.len().saturating_sub(MAX_LISTED_FAULT_KINDS);
         page.append_omitted_count("            ", left, " fault kinds with failing runs");
     }
 }

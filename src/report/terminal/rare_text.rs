@@ -52,13 +52,8 @@ fn rare_event_estimate_report(estimate: &RareProbability, levels: &str, look: im
         }
     }
     page.paragraph("  event: ", &estimate.of);
-    page.paragraph(
-        "  ",
-        &format!(
-            "scenario {}; counted until the upgrade ends or the simulated time limit is reached",
-            estimate.scenario.name
-        ),
-    );
+    let period = "counted until the upgrade ends or the simulated time limit is reached";
+    page.paragraph("  ", &format!("scenario {}; {period}", estimate.scenario.name));
     page.heading("LEVELS", levels);
     for level in &estimate.levels {
         let share = level.reached as f64 / level.runs.max(1) as f64;

@@ -3,17 +3,17 @@
 use crate::base::{Collect, DynSort};
 use crate::observe::trace::Trace;
 use crate::report::figures::{clock, counted, format_duration, instant};
-use crate::report::finding::finding;
+use crate::report::finding::{finding, version_change_suffix};
 use crate::report::layout::command;
-use crate::report::layout::look::DEFAULT_COLUMNS;
-use crate::report::layout::page::{Page, Tone, clamp_width};
+use crate::report::layout::look::{DEFAULT_COLUMNS, TerminalStyle};
+use crate::report::layout::page::{Page, Tone, verdict_tone_and_label};
 use crate::report::safe::escaped;
 use crate::report::sections::finding_list::{self, FindingListOptions};
 use crate::report::sections::phase_timeline::{self, PHASE_LETTERS};
-use crate::report::sections::{caveats, hints, losses, reasons, versions};
+use crate::report::sections::{caveats, end_state, hints, losses, reasons, synthetic_probes, versions};
 use crate::scenario::assumed::AssumptionTopic;
 use crate::sim::Outcome;
-use crate::sim::outcome::{ApiFigures, UpgradeResult, Verdict};
+use crate::sim::outcome::{ApiFigures, UpgradeResult};
 
 // The names of earlier releases.
 pub use self::ReportDestination as Read;
@@ -53,10 +53,10 @@ pub fn render(outcome: &Outcome, trace: Option<&Trace>, style: &Style) -> String
 /// screen of 24 lines.
 pub fn render_for(outcome: &Outcome, trace: Option<&Trace>, style: &Style, read: ReportDestination) -> String {
     let (columns, again) = match read {
-        ReportDestination::Window(columns) => (clamp_width(columns), "reproduce:"),
+        ReportDestination::Window(columns) => (columns, "reproduce:"),
         ReportDestination::File => (DEFAULT_COLUMNS, "reproduce, in this folder:"),
     };
-    let mut page = Page::with_width(columns, style.color);
+    let mut page = Page::new(TerminalStyle { color: style.color, columns });
     print_verdict(&mut page, outcome, trace);
     print_findings(&mut page, outcome, read);
     print_run_caveats(&mut page, outcome);
@@ -71,15 +71,14 @@ pub fn render_for(outcome: &Outcome, trace: Option<&Trace>, style: &Style, read:
     reasons::print_violations(&mut page, outcome);
     losses::print_requests_section(&mut page, outcome);
     print_upgrade(&mut page, outcome);
-    crate::report::sections::end_state::print_end_state_section(&mut page, outcome);
+    end_state::print_end_state_section(&mut page, outcome);
     if let Some(trace) = trace {
         versions::print_versions_section(&mut page, trace);
     }
     print_control_plane(&mut page, outcome);
-    crate::report::sections::synthetic_probes::print_synthetic_probes(&mut page, outcome);
+    synthetic_probes::print_synthetic_probes(&mut page, outcome);
     print_pod_moves(&mut page, outcome);
-    page.blank_line();
-    page.verbatim(&command::shell_quoted_lines(again, &reproduce_command(outcome, style)));
+    page.reproduce_command(again, &reproduce_command(outcome, style));
     page.finish()
 }
 
@@ -93,17 +92,10 @@ fn reproduce_command(outcome: &Outcome, style: &Style) -> Vec<String> {
 }
 
 fn print_verdict(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>) {
-    let (tone, head) = match outcome.verdict {
-        Verdict::Holds => (Tone::Success, "✓ HOLDS: "),
-        Verdict::Refuted => (Tone::Failure, "✗ REFUTED: "),
-        Verdict::Undecided => (Tone::Warning, "? UNDECIDED: "),
-    };
+    let (tone, label) = verdict_tone_and_label(outcome.verdict);
     let tally = finding_list::affected_workload_count_text(outcome);
-    page.styled_line(tone, head, &tally.clone().unwrap_or_else(|| finding(outcome)));
-    let versions = match trace.and_then(crate::report::finding::versions) {
-        Some((from, to)) if from != to => format!(", {from} to {to}"),
-        Some(_) | None => String::new(),
-    };
+    page.styled_line(tone, &format!("{label}: "), &tally.clone().unwrap_or_else(|| finding(outcome)));
+    let versions = version_change_suffix(trace);
     let name = &outcome.scenario.name;
     page.paragraph("  ", &format!("{name}: strategy {}{versions}, seed {}", outcome.strategy, outcome.seed));
     if tally.is_some() {
@@ -131,15 +123,10 @@ fn print_findings(page: &mut Page, outcome: &Outcome, read: ReportDestination) {
 /// Prints what the verdict depends on: defaults, injected faults, unsimulated input and assumed values.
 fn print_run_caveats(page: &mut Page, outcome: &Outcome) {
     if !outcome.presets.is_empty() {
-        page.paragraph(
-            "  ",
-            &format!(
-                "assumed cloud provider defaults (the scenario can override them): {}",
-                outcome.presets.join(", ")
-            ),
-        );
+        let presets = outcome.presets.join(", ");
+        page.paragraph("  ", &format!("assumed cloud provider defaults (the scenario can override them): {presets}"));
     }
-    crate::report::sections::end_state::print_faults(page, outcome);
+    end_state::print_faults(page, outcome);
     for fault in &outcome.never_struck {
         page.paragraph("  fault never injected: ", fault);
     }
@@ -164,11 +151,8 @@ fn print_upgrade(page: &mut Page, outcome: &Outcome) {
     for remark in upgrade.remarks.iter().take(MAX_UPGRADE_TOOL_OUTPUT_LINES) {
         page.paragraph(&format!("  {} tool output: ", instant(remark.at_s)), &remark.text);
     }
-    page.append_omitted_count(
-        "  ",
-        upgrade.remarks.len().saturating_sub(MAX_UPGRADE_TOOL_OUTPUT_LINES),
-        " lines of tool output",
-    );
+    let omitted = upgrade.remarks.len().saturating_sub(MAX_UPGRADE_TOOL_OUTPUT_LINES);
+    page.append_omitted_count("  ", omitted, " lines of tool output");
 }
 
 /// Prints one bar of phase letters for each node or group, and a legend.
@@ -183,11 +167,8 @@ fn print_phase_bars(page: &mut Page, outcome: &Outcome) {
     let (left, right) = (clock(from), clock(to));
     let bar = phase_timeline::phase_bar_columns(page.columns());
     let room = bar.saturating_sub(left.len());
-    page.styled_line(
-        Tone::Dim,
-        &format!("  {:<14} {:>7} {:>11}  {left}{right:>room$}", "node or group", "start", "duration"),
-        "",
-    );
+    let header = format!("  {:<14} {:>7} {:>11}  {left}{right:>room$}", "node or group", "start", "duration");
+    page.styled_line(Tone::Dim, &header, "");
     let shown = |index: usize, open: bool| index < MAX_TIMELINE_ROWS || (open && index < MAX_TIMELINE_ROWS * 2);
     let mut left_out = 0;
     for (index, unit) in units.iter().enumerate() {
@@ -249,10 +230,8 @@ const MAX_LISTED_REPLICATED_APPS: usize = 8;
 fn print_replicated_applications(page: &mut Page, outcome: &Outcome) {
     let (broken, kept): (Vec<_>, Vec<_>) = outcome.applications.iter().partition(|(_, it)| it.quorum_breaks > 0);
     if !outcome.applications.is_empty() {
-        page.heading(
-            "REPLICATION",
-            &format!("{} of {} lost quorum", broken.len(), counted(outcome.applications.len() as u64, "application")),
-        );
+        let total = counted(outcome.applications.len() as u64, "application");
+        page.heading("REPLICATION", &format!("{} of {total} lost quorum", broken.len()));
     }
     for (name, figures) in broken.iter().chain(&kept).take(MAX_LISTED_REPLICATED_APPS) {
         let quorum = figures.min_margin.map(|margin| match margin {
@@ -265,11 +244,8 @@ fn print_replicated_applications(page: &mut Page, outcome: &Outcome) {
             1.. => format!("quorum kept, always with {} to spare", counted(margin.unsigned_abs(), "member")),
         });
         let leader = (figures.leader_changes > 0 || figures.no_leader_s > 0.0 || quorum.is_none()).then(|| {
-            format!(
-                "{}, {} without a leader",
-                counted(figures.leader_changes, "leader change"),
-                format_duration(figures.no_leader_s)
-            )
+            let changes = counted(figures.leader_changes, "leader change");
+            format!("{changes}, {} without a leader", format_duration(figures.no_leader_s))
         });
         page.paragraph(&format!("  {name}: "), &quorum.into_iter().chain(leader).collect_vec().join("; "));
     }
@@ -310,10 +286,8 @@ fn print_pod_moves(page: &mut Page, outcome: &Outcome) {
         page.append_omitted_count("  ", fewest.len().saturating_sub(MAX_LISTED_WORKLOADS), " workloads");
     }
     if outcome.pdb_violations > 0 {
-        page.line(&format!(
-            "  PodDisruptionBudgets violated by pod deletions: {}",
-            counted(outcome.pdb_violations, "time")
-        ));
+        let times = counted(outcome.pdb_violations, "time");
+        page.line(&format!("  PodDisruptionBudgets violated by pod deletions: {times}"));
     }
     if outcome.skew_violations > 0 {
         let pairs = counted(outcome.skew_violations, "connection");
