@@ -125,7 +125,8 @@ impl ScenarioBuilder {
     /// assert!(wrong.expect_err("no such strategy").to_string().contains("kopps"));
     /// ```
     pub fn build(mut self) -> Result<Scenario, ScenarioError> {
-        // An existing strategy is replaced as with `--strategy`, which keeps the settings that both strategies have.
+        // Write the strategy's name into the TOML only if it has no `[strategy]` table. Otherwise the parser switches
+        // strategies as `--strategy` does, and keeps the settings that both strategies have.
         if self.root.get("strategy").is_none()
             && let Some(name) = self.strategy.take()
         {
@@ -133,7 +134,8 @@ impl ScenarioBuilder {
         }
         let changes = (&self.overrides[..], self.strategy.as_deref());
         let built = scenario::parse_with("built.toml", &document(&self.root), changes, &self.custom_definitions)?;
-        // The generated TOML exists in no file, so findings must not point at its lines.
+        // Clear the scenario's source locations, because its TOML was generated and is in no file that a user could
+        // open.
         Ok(built.with_locations([]))
     }
 }

@@ -62,7 +62,7 @@ pub fn seeds() -> BoxedStrategy<u64> {
 /// three control-plane nodes.
 pub fn clusters() -> BoxedStrategy<ScenarioBuilder> {
     let versions = prop_oneof![3 => Just(("1.14.10", "1.15.7")), 1 => Just(("1.15.7", "1.15.10"))];
-    // Three control-plane nodes are the default, so the simplest scenario omits the setting.
+    // `None` leaves the number of control-plane nodes at its default of three, which gives the simplest scenario.
     let masters = prop_oneof![8 => Just(None), 2 => Just(Some(5)), 1 => Just(Some(1))];
     let build = |((from, to), masters, workers): ((&str, &str), Option<u32>, u32)| {
         let builder = Scenario::builder("case").version(from, to).pool(Pool::new("workers", workers));

@@ -48,8 +48,10 @@ impl Scenario {
         self.run_with_observers(seed, RunOptions::default(), &|_, _, _| {}).map(|finished| finished.outcome)
     }
 
-    /// Simulates one seed like [`Scenario::run`], with optional tracing and cancellation. Values that the manifest
-    /// import had to assume are tested in extra runs; `on_stage_progress` is called before each.
+    /// Simulates one seed like [`Scenario::run`], with optional tracing and cancellation.
+    ///
+    /// If the scenario was imported from manifests, extra runs test whether the values that the importer assumed affect
+    /// the verdict. `on_stage_progress` is called before each extra run.
     pub(crate) fn run_with_observers(
         &self,
         seed: u64,
@@ -157,8 +159,8 @@ impl Scenario {
         })
     }
 
-    /// Ranks scenario variants, like [`Scenario::compare`], with the caller's threads, progress display and store of
-    /// completed runs. With `risk`, they are ranked by their risk under one injected fault.
+    /// Ranks scenario variants like [`Scenario::compare`], but uses the caller's thread count, progress callback and
+    /// saved runs. If `risk` is set, the ranking also counts the chance that one injected fault harms each variant.
     pub(crate) fn compare_with_exec_options(
         &self,
         variants: &[Variant],

@@ -73,8 +73,8 @@ impl BaselineFile {
         let verdict = match (regressions.is_empty(), proof.verdict) {
             (false, _) => Verdict::Refuted,
             (true, Verdict::Undecided) => Verdict::Undecided,
-            // The verdict is undecided, because input that is not simulated could hide a regression behind a failure
-            // that was already accepted.
+            // Report "undecided" if parts of the scenario's input were not simulated, because they could hide a
+            // regression.
             (true, Verdict::Refuted) if has_gaps => Verdict::Undecided,
             (true, Verdict::Holds | Verdict::Refuted) => Verdict::Holds,
         };

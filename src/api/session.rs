@@ -47,7 +47,7 @@ pub struct Session {
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct SessionReply {
-    /// The commands of the input that were simulated.
+    /// The results of the entered commands that were simulated.
     pub commands: Vec<CommandResult>,
     /// Whether a command would have waited forever, and was given [`Session::TIMEOUT`].
     pub timed_out: bool,
@@ -98,8 +98,8 @@ impl Session {
             return Err(SessionError::Stuck(Box::new(command.clone())));
         }
         let text = if text.is_empty() || text.ends_with('\n') { text.to_owned() } else { format!("{text}\n") };
-        // Split the runbook into the pieces that `undo` removes. A piece starts on each line that begins a statement,
-        // unless an earlier statement continues on that line.
+        // Find the byte offsets that split the runbook into the entries that `undo` removes one at a time. An entry
+        // starts at a statement's line, unless the previous statement ends on that line.
         let (mut starts, mut end) = (Vec::new(), 0);
         for statement in statement_ranges(&text).unwrap_or_default() {
             let line = text[..statement.start].rfind('\n').map_or(0, |newline| newline + 1);
@@ -127,7 +127,7 @@ impl Session {
         let statements = statement_ranges(&input).ok_or(SessionError::Incomplete)?;
         let mut text = self.runbook();
         let (start, first_line) = (text.len(), text.lines().count() + 1);
-        // Validate the whole input first, so that no statement is simulated if any is invalid.
+        // Parse the runbook with all the new statements first, so that none is simulated if any of them is invalid.
         self.cluster.with_runbook(RUNBOOK_NAME_IN_ERRORS, &format!("{text}{input}"))?;
         let (mut last_trial, mut timed_out) = (None, false);
         for statement in statements {
@@ -147,7 +147,8 @@ impl Session {
             last_trial = Some(trial);
             match stuck {
                 None => text = longer + "\n",
-                // A failed `ssh` login opens no remote session, so the command is not added to the runbook.
+                // Stop at an `ssh` login that exited with an error. It opened no remote shell, so it is not added to
+                // the runbook.
                 Some(login) if login.exit_code.is_some() => break,
                 Some(command) => return Err(SessionError::Stuck(Box::new(command))),
             }
@@ -159,7 +160,7 @@ impl Session {
         Ok(SessionReply { commands, timed_out, status })
     }
 
-    /// Removes the last input, and returns its text.
+    /// Removes the most recently entered commands from the session's runbook, and returns their text.
     pub fn undo(&mut self) -> Option<String> {
         self.runbook_entries.pop()
     }

@@ -26,7 +26,7 @@ pub struct Verification {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum VerificationMethod {
-    /// The embedded scenario does not have the recorded hash, so nothing was simulated.
+    /// The scenario text in the certificate does not match the hash in the certificate, so nothing was simulated.
     Hash,
     /// The runs recorded in the proof certificate were simulated again and their results compared.
     RepeatedRuns,
@@ -83,8 +83,11 @@ impl CertificateFile {
         }
     }
 
-    /// Verifies a stored `prove` result by repeating one in `batch_stride` of its batches of runs. `scenario` and
-    /// `options` come from [`Self::recorded_scenario_and_options`]. Ignores the journal and time budget of `work`.
+    /// Verifies this saved `rollproof prove` result by simulating its runs again. The runs are grouped in batches, and
+    /// one in every `batch_stride` batches is repeated.
+    ///
+    /// `scenario` and `options` come from [`Self::recorded_scenario_and_options`]. The saved runs and the time budget
+    /// in `exec_options` are ignored.
     pub(crate) fn verify_with_exec_options(
         &self,
         scenario: &Scenario,
@@ -96,8 +99,8 @@ impl CertificateFile {
         if let discrepancy @ Some(_) = certificate.forged(scenario) {
             return Ok(Verification { discrepancy, method: VerificationMethod::Hash, batches: 0, runs: 0 });
         }
-        // To verify a search that ran out of time, make the time budget expire after as many checks as it did in the
-        // recorded search.
+        // Count how often the search checks its time budget. If the recorded search ran out of time, the repeated
+        // search must stop at the same check.
         let checks = AtomicU64::new(0);
         let over = &|| certificate.was_over(checks.fetch_add(1, Ordering::Relaxed));
         let ExecOptions { jobs, progress, stop, .. } = *work;
@@ -123,8 +126,8 @@ impl CertificateFile {
             (Some(batch), _) => {
                 Some(format!("running batch {batch} again gives a different result than the certificate records"))
             }
-            // Only some batches of runs were repeated, and they all match the stored result. So the run that cannot be
-            // reproduced is in a skipped batch.
+            // Every repeated batch of runs matched the certificate, so this error comes from a recorded run in a batch
+            // that was not repeated.
             (None, Err(SearchFailure::Broken { why, .. })) if batch_stride > 1 => {
                 Some(format!("a run recorded in the certificate cannot be reproduced: {why}"))
             }

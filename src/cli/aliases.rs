@@ -8,7 +8,7 @@ use AliasedArgument::{Guide, List, Show};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum AliasedArgument {
     List,
-    /// The argument of `rollproof show`. The aliases of invariants are also accepted by `--invariants`.
+    /// The name passed to `rollproof show`. `--invariants` uses the same aliases for the names of invariants.
     Show,
     Guide,
 }
@@ -59,8 +59,8 @@ pub(super) fn list_category_aliases(name: &str) -> impl Iterator<Item = &'static
     rows.flat_map(|(_, _, aliases)| aliases.iter().copied())
 }
 
-/// The one of `names` that `term` stands for, ignoring case, hyphens, underscores and spaces. A real name wins over an
-/// alias, so a user's own scenario is never hidden.
+/// Finds the entry of `names` that `term` spells or is an alias of, ignoring case, hyphens, underscores and spaces. A
+/// real name wins over an alias, so an alias never hides a user's own scenario.
 pub(super) fn resolve_name_or_alias<'n>(scope: AliasedArgument, term: &str, names: &[&'n str]) -> Option<&'n str> {
     let wanted = normalize_cli_name(term);
     let matches = |name: &&str| normalize_cli_name(name) == wanted;

@@ -48,7 +48,8 @@ pub(crate) struct UsageError {
 
 /// Parses the arguments and environment of this process.
 pub(crate) fn parse_cli_args() -> Result<ParsedArgs, UsageError> {
-    // `ROLLPROOF_CONTEXT` makes the input argument optional, so keep it in the parse that ignores all other variables.
+    // The command line is first parsed without environment variables. `ROLLPROOF_CONTEXT` is the exception, because
+    // setting it makes the scenario argument optional.
     let has_context = std::env::var_os(KUBE_CONTEXT_ENV_VAR).is_some_and(|name| !name.is_empty());
     let is_kept = |arg: &Arg| has_context && arg.get_env() == Some(KUBE_CONTEXT_ENV_VAR.as_ref());
     let first_pass = map_args(clap_command_as_invoked(), &|arg| if is_kept(&arg) { arg } else { arg.env(None) });
@@ -73,11 +74,13 @@ pub(crate) fn parse_cli_args() -> Result<ParsedArgs, UsageError> {
         let invalid =
             || failed(clap::Error::raw(ErrorKind::InvalidUtf8, format!("{SET_OPTION_ENV_VAR} is not valid UTF-8\n")));
         let mut overrides = split_overrides(text.to_str().ok_or_else(invalid)?);
-        // With `--to`, drop any target version from `ROLLPROOF_SET`, which is applied later and would beat the flag.
+        // If `--to` is given, drop the `ROLLPROOF_SET` overrides of the target version, so that the flag takes
+        // precedence.
         overrides.retain(|setting| !(given.contains("to") && sets_target_version(setting)));
         plan.overrides.splice(..0, overrides);
     }
-    // If the input is a scenario, ignore the environment variables that apply only to manifests.
+    // If the user passed a scenario instead of Kubernetes manifests, ignore the manifest-only options that came from
+    // environment variables.
     if let Some(plan) = scenario_args_mut(&mut args.command).filter(|plan| input_is_scenario(plan)) {
         plan.sources.context.take_if(|_| !given.contains("context"));
         plan.sources.facts.take_if(|_| !given.contains("facts"));
@@ -170,7 +173,8 @@ fn split_overrides(text: &str) -> Vec<String> {
     while at < bytes.len() {
         let starts_with = |mark: &&str| bytes[at..].starts_with(mark.as_bytes());
         at += match quote {
-            // Only basic (double-quoted) TOML strings have escapes, so skip the escaped character only in those.
+            // Skip a backslash and the character after it inside double quotes. Single-quoted TOML strings have no
+            // escapes.
             Some(open) if open.starts_with('"') && bytes[at] == b'\\' => 2,
             Some(_) => quote.take_if(|open| starts_with(open)).map_or(1, str::len),
             None if matches!(bytes[at], b';' | b'\n') => {

@@ -71,7 +71,7 @@ pub(crate) enum Failure {
         path: PathBuf,
         /// The underlying error message.
         reason: String,
-        /// The fields of the result that could not be saved, to include in JSON output.
+        /// The JSON fields of a command's result that could not be written to disk. They are printed with the error.
         unsaved_result: Map<String, Value>,
     },
     /// A bug in rollproof.

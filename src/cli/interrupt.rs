@@ -19,7 +19,7 @@ impl Interrupt {
                 std::process::exit(Exit::Interrupted as i32);
             }
         };
-        // Installing the Ctrl-C handler fails only on a system without signals.
+        // Ignore the error: installing a Ctrl-C handler fails only on a system without signals.
         let _ = ctrlc::set_handler(handler);
         interrupt
     }

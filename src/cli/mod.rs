@@ -60,13 +60,14 @@ pub fn main() -> ExitCode {
     };
     let ended = panic_guard::catch_panic(seed, || run_subcommand(&args, &mut terminal));
     let exit = match ended {
-        // Ctrl-C came too late to stop the work. All results are saved, but the exit code still reports it.
+        // The command finished and saved its results although Ctrl-C was pressed. Still exit as interrupted.
         Ok(_) if terminal.interrupt().is_set() => Exit::Interrupted,
         Ok(exit) => exit,
         Err(failure) => {
             terminal.print_stderr(&failure.to_string());
             if args.output == OutputFormat::Json {
-                // Also report the failure as JSON. If stdout is not writable, the exit code still signals it.
+                // Print the error as JSON on stdout too. A failed write is ignored, because the exit code reports the
+                // error anyway.
                 let _ = terminal.print(&failure.to_json());
             }
             failure.exit_code()

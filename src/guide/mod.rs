@@ -21,7 +21,7 @@ macro_rules! pages {
             Page { name: stringify!($name), about: $about, text: include_str!(concat!("../../docs/", $file, ".md")) }
         ),*];
 
-        /// The file stem in `docs/` of each entry of [`PAGES`].
+        /// The name of each guide page's Markdown file in `docs/`, without `.md`, in the order of [`PAGES`].
         static PAGE_FILE_STEMS: &[&str] = &[$($file),*];
 
         $(

@@ -11,7 +11,8 @@ struct EmbeddedFolder {
     files: &'static [(&'static str, &'static str)],
 }
 
-/// Embeds a folder, given its name and the names of the files in `start` and in `solution`.
+/// Compiles the files of one built-in lab into the binary. Takes the lab's folder name, the names of the files in its
+/// `start` subfolder, and the names of the files in its `solution` subfolder.
 macro_rules! embed {
     ($name:literal, [$($start:literal),*], [$($solution:literal),*]) => {
         EmbeddedFolder {

@@ -9,13 +9,13 @@ use crate::sim::FinishedRun;
 use crate::world::ids::NodeId;
 use crate::world::messages::fact::{Fact, StepPhase, UpgradeUnit};
 
-/// The lab event name for a granted eviction. The event is attributed to the pod's node.
+/// The name that a check in `lab.toml` uses for a successful pod eviction. The eviction counts for the pod's node.
 pub(super) const EVICTION_EVENT_NAME: &str = "eviction";
-/// The lab event name for an etcd snapshot, whichever tool takes it.
+/// The name that a check in `lab.toml` uses for taking an etcd snapshot, with any tool.
 pub(super) const ETCD_SNAPSHOT_EVENT_NAME: &str = "etcd-snapshot";
-/// The lab event name for a control-plane node that begins to be upgraded, replaced or shut down.
+/// The name that a check in `lab.toml` uses for starting to upgrade, replace or shut down a control-plane node.
 pub(super) const CONTROL_PLANE_UPGRADE_EVENT_NAME: &str = "control-plane-upgrade";
-/// The lab event name for a worker node that begins to be upgraded, replaced or shut down.
+/// The name that a check in `lab.toml` uses for starting to upgrade, replace or shut down a worker node.
 const WORKER_UPGRADE_EVENT_NAME: &str = "worker-upgrade";
 
 struct EventOrCommand<'a> {
@@ -24,7 +24,8 @@ struct EventOrCommand<'a> {
     nodes: Vec<&'a str>,
 }
 
-/// Checks that the run has the events that the lab requires. Returns the message of the first failed check.
+/// Checks that the actions that the lab requires, such as an etcd snapshot, occur in the simulated run. Returns the
+/// message of the first check that fails.
 pub(super) fn first_failed_event_check(lab: &LabDefinition, run: &FinishedRun) -> Option<String> {
     let all = events_and_commands(run);
     let times_of = |name: &str, node: Option<&String>| -> Vec<f64> {
@@ -46,7 +47,8 @@ pub(super) fn first_failed_event_check(lab: &LabDefinition, run: &FinishedRun) -
     lab.checks.iter().find(|check| !is_met(&check.condition)).map(|check| check.message.clone())
 }
 
-/// Returns the message of the first check on a field that the files do not meet.
+/// Checks that the student's files have the field values that the lab requires. Returns the message of the first check
+/// that fails.
 ///
 /// # Errors
 /// Returns the formatted syntax errors of a checked file.
@@ -61,7 +63,8 @@ pub(super) fn first_failed_field_check(lab: &LabDefinition, work: &LabSubmission
     Ok(None)
 }
 
-/// Lists what happened in a run. Occurrences of the same name are in time order.
+/// Lists a run's successful runbook commands, then its evictions, etcd snapshots and node upgrades. Entries with the
+/// same name are in time order.
 fn events_and_commands(run: &FinishedRun) -> Vec<EventOrCommand<'_>> {
     let succeeded = run.outcome.upgrade.commands.iter().filter(|command| command.exit_code == Some(0));
     let commands = succeeded.map(|command| EventOrCommand {

@@ -6,13 +6,13 @@ use std::path::PathBuf;
 
 use crate::base::{Collect, Span};
 
-/// The scenario of a lab that has no manifests.
+/// The name of the scenario file in a lab that does not use Kubernetes manifests.
 pub(crate) const SCENARIO_FILE: &str = "plan.toml";
 /// The commands that replace the scenario's upgrade strategy, if the lab has this file.
 pub(crate) const RUNBOOK_FILE: &str = "runbook.sh";
 /// The file in which a student answers the lab's questions.
 pub(crate) const LAB_ANSWERS_FILE: &str = "answers.toml";
-/// The instructions that `lab start` writes.
+/// The name of the instructions file that `rollproof lab start` writes into the student's directory.
 pub(crate) const README_FILE: &str = "README.md";
 /// The file that says which lab a student's directory holds.
 pub(crate) const LAB_ID_FILE: &str = "lab.id";
@@ -33,24 +33,25 @@ pub(crate) struct LabDefinition {
     pub(crate) number: Option<usize>,
     /// The folder that a teacher's lab was read from.
     pub(crate) folder: Option<PathBuf>,
-    /// Whether this is the form that the lab had in releases up to 0.2, where every solution was in the scenario.
+    /// Whether this is the lab's definition from rollproof 0.2 or earlier, where students edited only the scenario
+    /// file.
     pub(crate) is_first_edition: bool,
     pub(crate) title: String,
-    /// The matching part of the book The Kubernetes Workshop. May be empty.
+    /// The chapter or exercise of the book "The Kubernetes Workshop" that this lab corresponds to. May be empty.
     pub(crate) chapter: String,
     /// The estimated time to finish the lab, or 0 if unknown.
     pub(crate) estimated_minutes: u32,
     /// The instructions, in Markdown.
     pub(crate) instructions: String,
-    /// Matching commands for a real cluster, with their output. May be empty.
+    /// The commands that do the lab's task on a real cluster, with their output. May be empty.
     pub(crate) real_cluster_commands: String,
     /// Why the solution works, shown after the lab passes.
     pub(crate) explanation: String,
     /// The name of the following built-in lab or, for a teacher's lab, of the sibling folder that holds it.
     pub(crate) next_lab: Option<String>,
-    /// The target Kubernetes version for manifests, if it is not the next minor version.
+    /// The Kubernetes version that a lab based on manifests upgrades to. `None` means the next minor version.
     pub(crate) target_version: Option<String>,
-    /// The invariant that the starting files violate.
+    /// The name of the invariant that the lab's scenario violates until the student fixes it.
     pub(crate) violated_invariant: Option<String>,
     pub(crate) starting_files: FileSet,
     /// The starting files that the reference solution changes, with their new contents.
@@ -73,12 +74,13 @@ pub(crate) enum EditablePart {
 /// An upper limit on a scenario key, which rejects a solution that works but is too costly.
 #[derive(Clone, Debug)]
 pub(crate) struct SettingLimit {
-    /// The dotted path of the limited setting in the scenario, with defaults filled in.
+    /// The dotted path of the scenario setting that is limited. If the scenario omits the setting, its default is
+    /// checked.
     pub(crate) key: String,
     pub(crate) max: CountOrDuration,
     /// The name of the limited setting in messages to the student, such as `the preStop sleep`.
     pub(crate) label: String,
-    /// Why a value above the limit is too costly, as a sentence. May be empty.
+    /// A sentence that tells the student why a value above `max` is too costly. May be empty.
     pub(crate) reason: String,
 }
 
@@ -112,9 +114,9 @@ pub(crate) enum LabCheckCondition {
         event: String,
         /// The minimum number of times that `event` must occur.
         min_count: u32,
-        /// The nodes on each of which the condition must hold. Empty for the cluster as a whole.
+        /// The nodes on which `event` must occur, each checked separately. If empty, occurrences on any node count.
         nodes: Vec<String>,
-        /// Another event that must occur too, but not before the first occurrence of `event`.
+        /// The name of a second event that must also occur. `event` must first occur no later than this one does.
         before_event: Option<String>,
     },
     /// The check passes if a field in one of the student's files exists and has one of these values.

@@ -1,4 +1,5 @@
-//! Addresses the values in TOML and YAML files by dotted path, and finds changes to those that are locked.
+//! Looks up values in TOML and YAML files by dotted path, and detects a student's changes to keys that a lab does not
+//! allow editing.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +14,7 @@ const SCENARIO_DESCRIPTION_KEY: &str = "about";
 /// The path segment that matches any single key in a dotted path.
 const KEY_PATH_WILDCARD: &str = "*";
 
-/// The names that lead to a value. An element of a list of named tables is addressed by its `name`.
+/// The keys from a file's root to one value. A list element that has a `name` field uses that name as its key.
 type KeyPath = Vec<String>;
 
 /// The contents of a file, regardless of comments, formatting and key order.
@@ -21,7 +22,7 @@ type KeyPath = Vec<String>;
 pub(super) struct FileFields {
     /// The scalars, unnamed lists and empty tables. A path has several values if two objects or elements share a name.
     values: BTreeMap<KeyPath, Vec<Value>>,
-    /// The order of the names in each list of named tables.
+    /// For each list whose elements have a `name` field, those names in file order.
     table_name_order: BTreeMap<KeyPath, Vec<String>>,
 }
 
@@ -87,7 +88,8 @@ impl FileFields {
                 && !is_related(path, KeyPathRelation::Same)
                 && !is_related(path, KeyPathRelation::Descendant)
         };
-        // Ignore an empty table above an editable key, because removing that key may leave the table empty.
+        // Hash the values at a path, to compare two files. Skip an empty table that could contain an editable key,
+        // because a student may remove that key and leave the table empty.
         let fingerprints = |fields: &FileFields, path: &KeyPath| -> Vec<[u8; 16]> {
             let counts = |value: &&Value| {
                 !matches!(value.kind, ValueKind::Table(_)) || !is_related(path, KeyPathRelation::Ancestor)
@@ -119,7 +121,7 @@ enum KeyPathRelation {
 }
 
 fn path_relation_to_key(path: &KeyPath, key: &str) -> KeyPathRelation {
-    // Split each path element at its dots too, because keys such as `app.kubernetes.io/name` contain dots.
+    // Split both paths at every dot, because a single key such as `app.kubernetes.io/name` can contain dots.
     let (mut names, mut wanted) = (path.iter().flat_map(|name| name.split('.')), key.split('.'));
     loop {
         match (names.next(), wanted.next()) {

@@ -1,4 +1,4 @@
-//! Grades labs in the form that releases up to 0.2 gave them, by converting a [`Lab`] into a [`LabDefinition`].
+//! Grades the labs of rollproof 0.2 and earlier, by converting their [`Lab`] type into the current [`LabDefinition`].
 
 use std::sync::atomic::AtomicBool;
 
@@ -22,7 +22,7 @@ use crate::scenario::{self, Scenario};
 pub enum LabCheck {
     /// The student's work meets the lab's goal.
     Passed,
-    /// The student changed these locked keys.
+    /// The student changed these scenario keys, which the lab does not allow editing.
     Changed(Vec<String>),
     /// These questions are unanswered or answered incorrectly.
     Unanswered(Vec<&'static Question>),
@@ -41,13 +41,13 @@ impl Lab {
         reference_answers_file(&self.to_definition().questions)
     }
 
-    /// Converts a first-edition lab to the current format, with `number` as its position among the built-in labs.
+    /// Converts this lab to a [`LabDefinition`], with `number` as its position among the built-in labs.
     pub(crate) fn to_numbered_definition(&self, number: usize) -> LabDefinition {
         LabDefinition { number: Some(number), ..self.to_definition() }
     }
 
-    /// Converts a first-edition lab to the current format. Its limits, answer synonyms and next lab come from the
-    /// built-in lab with the same name.
+    /// Converts this lab to a [`LabDefinition`]. The limits on settings, the alternative answers and the next lab are
+    /// copied from the current built-in lab with the same name.
     fn to_definition(&self) -> LabDefinition {
         let current = builtin::find_lab_by_name(self.slug).cloned().unwrap_or_default();
         let scenario = |text: &str| FileSet::from([(SCENARIO_FILE.to_owned(), text.to_owned())]);

@@ -14,11 +14,11 @@ use crate::config::{
 };
 use crate::observe::laws;
 
-/// The settings of a lab.
+/// The name of the settings file in a lab's folder.
 pub(crate) const LAB_SETTINGS_FILE: &str = "lab.toml";
-/// The instructions of a lab.
+/// The name of the file in a lab's folder that holds the instructions for the student.
 pub(crate) const LAB_TASK_FILE: &str = "task.md";
-/// The subfolder with the files that a student receives.
+/// The name of the subfolder of a lab's folder that holds the files that a student starts with.
 pub(crate) const LAB_START_FOLDER: &str = "start";
 /// The subfolder with the files that the reference solution changes.
 pub(crate) const LAB_SOLUTION_FOLDER: &str = "solution";
@@ -123,7 +123,8 @@ fn read_lab_settings(mut root: Reader<'_>, lab: &mut LabDefinition) {
     root.finish();
 }
 
-/// Returns the starting file `name`, or reports at `item` that there is none.
+/// Returns the contents of the file `name` in the lab's `start` folder. If there is no such file, records an error on
+/// `item`, the `lab.toml` value that names it.
 fn find_starting_file_or_report<'f>(name: &str, item: &Item<'_>, start: &'f FileSet) -> Option<&'f String> {
     if !start.contains_key(name) {
         let meant = nearest(name, start.keys().map(String::as_str));

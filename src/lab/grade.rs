@@ -1,4 +1,5 @@
-//! Grades a submission: first its locked keys, answers and limits, then a small proof, then the lab's own checks.
+//! Grades a student's lab solution. Checks, in order: forbidden edits, answers to questions, limits on settings, a
+//! short `prove` search, and the lab's own conditions.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -18,7 +19,8 @@ use crate::sim::findings::Finding;
 use crate::sim::outcome::Verdict;
 use crate::sim::{self, RunOptions};
 
-/// Maximum number of seeds for a lab check. An exercise needs less confidence than a CI gate.
+/// The maximum number of random seeds that are simulated to grade a lab. An exercise needs less confidence than a CI
+/// gate.
 const MAX_LAB_GRADING_SEEDS: u64 = 200;
 /// The failure rate that a lab check rules out. A preStop hook that is slightly too short loses requests on about one
 /// seed in a hundred.
@@ -31,7 +33,7 @@ pub(super) const LAB_TRACED_RUN_SEED: u64 = 1;
 #[derive(Clone, Debug)]
 pub(crate) enum LabGrade {
     Passed,
-    /// The student changed these locked keys or files.
+    /// The student changed these keys or files, which the lab does not allow editing.
     LockedItemsChanged(Vec<String>),
     Unanswered(Vec<Question>),
     GoalMissed(MissedLabGoal),
@@ -43,7 +45,7 @@ pub(crate) struct MissedLabGoal {
     pub(crate) counterexample: Option<Box<Counterexample>>,
     /// The runbook line that is to blame, as `FILE:LINE: COMMAND`.
     pub(crate) runbook_command: Option<String>,
-    /// The import's warnings about the manifests, formatted for a terminal.
+    /// The warnings from importing the student's Kubernetes manifests, formatted for a terminal.
     pub(crate) warnings: Vec<String>,
 }
 
@@ -71,7 +73,8 @@ pub(crate) struct LabGrader<'a> {
     cancel_flag: &'a AtomicBool,
     /// Whether to find out why a submission's simulated upgrade fails. It does not affect which submissions pass.
     explains_failures: bool,
-    /// The result of each simulated scenario, by the lab's name, folder and edition, and the scenario's hash.
+    /// Caches grading results, so that identical solutions are simulated once. The key is the lab's `name`, `folder`
+    /// and `is_first_edition`, and the hash of the student's scenario.
     cached_results: BTreeMap<(String, Option<PathBuf>, bool, String), Option<MissedLabGoal>>,
 }
 
@@ -81,7 +84,7 @@ impl<'a> LabGrader<'a> {
         LabGrader { cancel_flag: stop, explains_failures: true, cached_results: BTreeMap::new() }
     }
 
-    /// A faster grader for callers that only need to know whether a submission passes.
+    /// Creates a grader that saves time by not explaining failures, for callers that only need pass or fail.
     pub(crate) const fn without_explanations(stop: &'a AtomicBool) -> LabGrader<'a> {
         LabGrader { cancel_flag: stop, explains_failures: false, cached_results: BTreeMap::new() }
     }
@@ -106,7 +109,8 @@ impl<'a> LabGrader<'a> {
         Ok(unmet.map_or(LabGrade::Passed, |why| LabGrade::GoalMissed(why.into())))
     }
 
-    /// Says why a scenario whose locked keys are unchanged misses the lab's goal, if it does.
+    /// Simulates a student's scenario, and returns why it misses the lab's goal, or `None` if it meets the goal. The
+    /// caller must already have rejected forbidden edits.
     pub(super) fn why_goal_is_missed(
         &mut self,
         lab: &LabDefinition,
@@ -117,8 +121,8 @@ impl<'a> LabGrader<'a> {
             return Ok(known.clone());
         }
         let shortfall = match self.simulate_and_check_goal(lab, scenario) {
-            // The default advice for a cluster that never becomes healthy may name keys that the student must not
-            // change. Name the lab's editable keys instead.
+            // If the cluster never becomes healthy, tell the student which keys the lab lets them edit. The usual
+            // advice may name keys that they must not change.
             Err(SearchFailure::Broken { why, never_healthy: true, .. }) => {
                 Some(format!("{why}. Choose another value for {}.", lab.editable_keys_and_files().join(" or ")).into())
             }
@@ -164,8 +168,8 @@ fn missed_goal_from_proof(proof: Proof) -> MissedLabGoal {
     let blamed =
         |finding: &Finding| finding.runbook.as_ref().map(|line| format!("{}: {}", line.location, line.command));
     MissedLabGoal {
-        // Prefer the counterexample's message. The search's summary counts only the faults that the search injects, not
-        // those in the lab's scenario.
+        // Use the failing run's own message if there is one. The proof's summary would leave out the faults that the
+        // lab's scenario schedules.
         reason: proof.counterexample.as_ref().map_or(proof.finding, |found| found.plans_own.message.clone()),
         runbook_command: proof.findings.iter().find_map(blamed),
         counterexample: proof.counterexample.map(Box::new),

@@ -6,7 +6,8 @@ use crate::base::Collect;
 use crate::config::{Value, ValueKind, quantity};
 use crate::scenario::{self, Scenario};
 
-/// Describes the first limit that the scenario exceeds. Defaults count as if they were written out.
+/// Returns a message about the first of `limits` that a scenario setting exceeds. Settings left at their defaults are
+/// checked too.
 pub(super) fn describe_first_exceeded_limit(limits: &[SettingLimit], scenario: &Scenario) -> Option<String> {
     if limits.is_empty() {
         return None;
@@ -20,7 +21,8 @@ pub(super) fn describe_first_exceeded_limit(limits: &[SettingLimit], scenario: &
     })
 }
 
-/// Returns the limits that could never apply to this scenario, because it has no value of their type at their key.
+/// Returns the `limits` that can have no effect, because the scenario has no setting with the limit's key and type
+/// (count or duration).
 pub(super) fn inapplicable_limits<'a>(limits: &'a [SettingLimit], scenario: &Scenario) -> Vec<&'a SettingLimit> {
     let fields = fields_including_defaults(scenario);
     limits

@@ -44,14 +44,15 @@ pub use progress::{LabProgress, LabProgress as Progress, LabState, LabState as S
 pub(crate) use review::LabWithDefects;
 pub(crate) use submission::LabSubmission;
 
-/// A built-in training exercise (a lab) in its first-edition format.
+/// A built-in training exercise (a lab), as rollproof 0.2 defined it.
 #[derive(Debug)]
 pub struct Lab {
     /// The lab's identifier. Its scenario is named `lab-` followed by this slug.
     pub slug: &'static str,
     /// The lab's short title.
     pub title: &'static str,
-    /// The matching part of the book's chapter, such as `Exercise 18.02`, or `beyond 18.02` for a lab that extends it.
+    /// The part of the book "The Kubernetes Workshop" that the lab corresponds to, such as `Exercise 18.02`, or `beyond
+    /// 18.02` for a lab that extends that exercise.
     pub chapter: &'static str,
     /// The estimated time for a student to finish the lab, in minutes.
     pub minutes: u32,
@@ -89,7 +90,7 @@ pub struct Question {
     pub answer: &'static str,
 }
 
-/// The first edition of all built-in labs in order, numbered from 1.
+/// All built-in labs as rollproof 0.2 defined them, in teaching order. The first is lab number 1.
 pub static CATALOG: &[&Lab] = &[
     &exercises::why_ha::LAB,
     &exercises::etcd_backup::LAB,

@@ -10,7 +10,7 @@ pub enum LabState {
     Passed,
     /// The lab's goal is not met yet.
     Open,
-    /// A file in the folder cannot be read.
+    /// A file in the student's lab folder cannot be read.
     Unreadable,
 }
 
@@ -19,11 +19,11 @@ pub enum LabState {
 pub struct LabProgress {
     /// The student's name: the first component of `folder`, or the scanned directory's name if that is itself the lab.
     pub student: String,
-    /// The lab's number, or `None` unless the folder holds a built-in lab.
+    /// The number of the built-in lab that the student is working on. `None` for any other lab.
     pub lab: Option<usize>,
-    /// The folder's path, relative to the directory that was scanned.
+    /// The path of the student's lab folder, relative to the directory passed to `rollproof lab status`.
     pub folder: String,
-    /// The result of checking the folder's current contents.
+    /// The result of grading the files that are now in the student's lab folder.
     pub state: LabState,
     /// The number of hints that the student requested.
     pub hints: usize,
@@ -38,7 +38,7 @@ pub(crate) struct StudentProgressRow {
     pub(crate) name: Option<String>,
     /// The lab's title. Empty if it is unknown.
     pub(crate) title: String,
-    /// Whether the directory holds the lab in the form of releases up to 0.2.
+    /// Whether the student's directory is graded by the lab's definition from rollproof 0.2 or earlier.
     pub(crate) first_edition: bool,
     /// What the teacher must fix before the student's lab directory can be graded.
     pub(crate) problem: Option<String>,

@@ -13,7 +13,8 @@ use crate::world::ids::{AppId, NodeId};
 use crate::world::messages::fact::Fact;
 use crate::world::spec::PdbRule;
 
-/// Describes the first unmet requirement, based on a traced run. `start` is the scenario that the student was given.
+/// Checks the rules that all labs share, such as that every node is upgraded, and describes the first that the
+/// student's `scenario` breaks. `start` is the scenario that the student was given. `run` must have a trace.
 pub(super) fn first_unmet_requirement(
     lab: &LabDefinition,
     start: &Scenario,
@@ -40,14 +41,15 @@ fn check_workloads_kept(start: &Scenario, plan: &Scenario) -> Option<String> {
         .then(|| "some clients no longer reach their workload; check the Service's selector and ports".to_owned())
 }
 
-/// Rejects a solution whose cluster is unhealthy before the upgrade, which a verdict does not hold against the upgrade.
+/// Rejects a solution that makes the cluster unhealthy before the upgrade starts. The run's verdict does not catch
+/// this, because it ignores problems that predate the upgrade.
 fn check_cluster_starts_healthy(start: &Scenario, outcome: &Outcome) -> Option<String> {
     let problem = outcome.existing_problems.last()?;
     (outcome.existing_problems.len() > sim::pre_upgrade_problems(start, LAB_TRACED_RUN_SEED).len())
         .then(|| format!("the cluster is unhealthy before the upgrade starts: {problem}"))
 }
 
-/// Rejects a solution that avoids the lab's fault instead of surviving it.
+/// Rejects a solution whose upgrade never triggers the fault that the lab's scenario injects.
 fn check_lab_fault_not_avoided(outcome: &Outcome) -> Option<String> {
     let fault = outcome.never_struck.first()?;
     Some(format!(

@@ -19,7 +19,8 @@ pub(crate) struct LabWithDefects {
 }
 
 impl LabWithDefects {
-    /// Converts first-edition labs, each given with its number and whether its solution passed.
+    /// Converts labs of the older [`Lab`] type. Each input is `((lab number, lab), whether its reference solution
+    /// passed)`.
     pub(crate) fn from_legacy_labs(labs_and_passed: &[((usize, &Lab), bool)]) -> Vec<LabWithDefects> {
         let convert = |((number, lab), passes): &((usize, &Lab), bool)| LabWithDefects {
             lab: lab.to_numbered_definition(*number),

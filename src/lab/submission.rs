@@ -1,4 +1,4 @@
-//! A student's files: which locked values they change, and the scenario that they describe.
+//! The files that a student submits for a lab: detects forbidden edits, and loads the scenario that they describe.
 
 use std::path::{Path, PathBuf};
 
@@ -19,7 +19,7 @@ pub(crate) struct LabSubmission {
 
 pub(super) struct ScenarioWithWarnings {
     pub(super) scenario: Scenario,
-    /// The import's warnings about the manifests, formatted for a terminal.
+    /// The warnings from importing the student's Kubernetes manifests, formatted for a terminal.
     pub(super) warnings: Vec<String>,
 }
 
@@ -41,7 +41,7 @@ impl LabSubmission {
         FileFields::parse(&self.file_path(name), self.file_text(name))
     }
 
-    /// Returns the locked keys and files that differ from the lab's starting files.
+    /// Returns the keys and files that the student changed although the lab does not allow editing them.
     ///
     /// # Errors
     /// Returns the formatted syntax errors of all files.
@@ -79,8 +79,8 @@ impl LabSubmission {
             self.scenario_from_manifests(lab)?
         };
         if lab.starting_files.contains_key(RUNBOOK_FILE) {
-            // Pass the runbook's name without its directory. The name is part of the scenario's hash, so full paths
-            // would keep identical runbooks from sharing a cached grading result.
+            // Name the runbook without its directory. The name is part of the scenario's hash, and students with
+            // identical runbooks should share one cached grade.
             let with_runbook = loaded.scenario.with_runbook(RUNBOOK_FILE, self.file_text(RUNBOOK_FILE));
             loaded.scenario = with_runbook.map_err(|refused| format!("{refused:#}"))?;
         }

@@ -60,7 +60,8 @@ pub fn rough_duration(seconds: f64) -> String {
     }
 }
 
-/// Formats an expected value: two decimals below one, one decimal below ten, otherwise a whole number.
+/// Formats a statistical mean, such as an expected number of lost requests: two decimals below 1, one decimal below 10,
+/// and otherwise a whole number.
 pub fn expected(n: f64) -> String {
     if !n.is_finite() || n <= 0.0 {
         "0".to_owned()

@@ -53,7 +53,7 @@ pub fn finding(outcome: &Outcome) -> String {
             format!("the `{}` check did not pass", reason.law)
         }
         (None, None, Verdict::Undecided) => "a simulation limit was reached before a verdict".to_owned(),
-        // "No requests lost" would be misleading if none were sent.
+        // If the clients sent no requests, say so, because "no requests lost" would be misleading.
         (None, None, Verdict::Refuted) | (None, _, Verdict::Holds) if requests.sent == 0 => {
             let of_clients = if outcome.probes.is_empty() { "" } else { " to workloads" };
             format!("no requests were sent{of_clients}{beside}")

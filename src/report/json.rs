@@ -28,7 +28,7 @@ struct RoundingFormatter {
     pretty: PrettyFormatter<'static>,
 }
 
-/// Delegates these methods to the pretty formatter.
+/// Implements each listed `serde_json` formatter method by forwarding it to `self.pretty`.
 macro_rules! as_pretty {
     ($($name:ident($($arg:ident: $kind:ty),*);)+) => {$(
         fn $name<W: ?Sized + io::Write>(&mut self, writer: &mut W, $($arg: $kind),*) -> io::Result<()> {

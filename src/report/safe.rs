@@ -54,7 +54,7 @@ const HANGING_INDENT_COLUMNS: usize = 4;
 pub fn wrap_verbatim(text: &str, room: usize) -> Vec<String> {
     let safe = escaped(text);
     let (safe, words) = (safe.trim_end_matches(' '), safe.trim_matches(' '));
-    // Indentation takes at most half of the line.
+    // Keep the text's leading spaces as its indentation, but use at most half of the line width for them.
     let margin = (safe.len() - words.len()).min(room / 2);
     let hanging = (margin + HANGING_INDENT_COLUMNS).min(room / 2);
     let (mut lines, mut indent, mut rest) = (Vec::new(), margin, words);

@@ -31,7 +31,7 @@ pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &m
     let source = ScenarioSource::resolve(&options.input, terminal)?;
     let plan = source.scenario(&options.input)?;
     terminal.print_warnings(&plan);
-    // Fail before the search for fixes starts if the `--apply` or `--patch` output path already exists.
+    // Fail now, instead of after the slow search for fixes, if the `--apply` or `--patch` output path already exists.
     options.apply.iter().chain(&options.patch).try_for_each(|path| init::check_not_exists(path))?;
     let manifests = source.as_manifests();
     if options.patch.is_some() && manifests.is_none() {
@@ -129,7 +129,7 @@ fn write_patch_and_fixed_scenario(
 fn fixed_scenario_text(source: &ScenarioSource, advice: &Advice) -> String {
     let original = match source {
         ScenarioSource::Manifests(manifests) => return fixed_scenario::of_import(&manifests.imported, advice),
-        // Read the scenario again only if it is a regular file, because a pipe can be read only once.
+        // Read the scenario's path a second time only if it is a regular file, because a pipe can be read only once.
         ScenarioSource::File(path) => path.is_file().then(|| read_text(path).ok()).flatten(),
         ScenarioSource::BuiltIn(shipped) => Some(shipped.text.to_owned()),
         ScenarioSource::Stdin(bytes) => String::from_utf8(bytes.clone()).ok(),
@@ -137,7 +137,7 @@ fn fixed_scenario_text(source: &ScenarioSource, advice: &Advice) -> String {
     original.map_or_else(|| advice.document.clone(), |text| fixed_scenario::of_file(&text, advice))
 }
 
-/// Returns the `rollproof advise` command for the same input, which is suggested after a failed simulation run.
+/// Returns a `rollproof advise` command line for the scenario in `scenario_args`, to suggest after a failed run.
 pub(crate) fn suggested_advise_command_line(scenario_args: &ScenarioArgs) -> Vec<String> {
     let mut words = ["rollproof", "advise"].map(str::to_owned).to_vec();
     words.extend(source::input_and_override_args(scenario_args));
@@ -149,8 +149,9 @@ pub(crate) fn suggested_advise_command_line(scenario_args: &ScenarioArgs) -> Vec
     words
 }
 
-/// Suggests fixes for a failed simulation run, tested on its seed. Returns nothing for a run of more than `SHORT_RUN`
-/// events, to avoid a long wait. Errors are ignored, because the run's verdict is already final.
+/// Suggests fixes for a scenario whose run with `seed` failed, and tests them on that seed. Returns nothing if that run
+/// processed more than `SHORT_RUN` simulator events, to avoid a long wait. Errors are ignored, because the run's
+/// verdict is already final.
 pub(crate) fn suggest_fixes(scenario: &Scenario, seed: u64, events: u64, terminal: &Terminal) -> Vec<String> {
     if events > SHORT_RUN {
         return Vec::new();

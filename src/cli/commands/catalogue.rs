@@ -99,7 +99,8 @@ fn categories_as_text(listed: &[CategoryListing], with_headings: bool, columns: 
     let mut page = String::new();
     for category in listed {
         if with_headings {
-            // The category is named `laws` in JSON output for compatibility, but the text heading says "invariants".
+            // Head the `laws` category "invariants" in text output. JSON output keeps the name `laws` for
+            // compatibility.
             let heading = if category.kind == ListCategory::Laws { "invariants" } else { category.name };
             page.push_str(&format!("{}\n", heading.to_uppercase()));
         }
@@ -134,7 +135,7 @@ fn categories_as_json(listed: &[CategoryListing]) -> String {
 pub(crate) fn run_show_command(args: &Args, show: &ShowArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let columns = output_width(args, terminal);
     let mut things = all_category_listings(columns).into_iter().flat_map(|category| category.entries).collect_vec();
-    // Scenarios in subdirectories have no entry in `rollproof list`, so look them up by name.
+    // `rollproof list` omits scenarios in subdirectories, so also look up the requested name as a scenario.
     things.extend(scenarios::find_scenario_entry(&show.name, columns));
     let names = things.iter().map(|thing| thing.name.as_str()).collect_vec();
     let name = aliases::resolve_name_or_alias(AliasedArgument::Show, &show.name, &names);

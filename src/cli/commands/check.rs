@@ -18,7 +18,7 @@ pub(crate) fn run_check_command(args: &Args, check: &CheckArgs, terminal: &mut T
     let plan = load_scenario(&check.input, terminal)?;
     terminal.print_warnings(&plan);
     grid::expand(&plan, &GridRequest::default())?;
-    // Check that the pods fit on the nodes by setting up a simulation. One seed is enough, as the seed hardly matters.
+    // Set up a simulation without running it, to check that the pods fit on the nodes. The seed hardly affects this.
     sim::Simulation::new(&plan, 1, false).map_err(|error| single_run_error_to_failure(&error, 1))?;
     if check.resolved {
         terminal.print(scenario::resolved(&plan))?;

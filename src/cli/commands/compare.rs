@@ -146,17 +146,19 @@ fn load_variants(flags: &CompareArgs, terminal: &Terminal) -> Result<ScenarioAnd
     let source = ScenarioSource::resolve(&flags.input, terminal)?;
     let mut request = GridRequest::default();
     (request.strategies, request.vary, request.load) = (flags.strategies.clone(), flags.vary.clone(), flags.input.load);
-    // Drop `--load` from the base scenario, as it scales each variant's own rates. `--strategies` beats `--strategy`.
+    // Ignore `--strategy` if `--strategies` is given.
     let strategy = flags.input.strategy.clone().filter(|_| flags.strategies.is_empty());
     let mut plan = ScenarioArgs { load: None, strategy, ..flags.input.clone() };
-    // Make each runbook a variant to compare, unless one runbook is given with `--vary` and without `--strategies`.
+    // Compare the `--runbook` files with each other. The exception is a single runbook with `--vary` and no
+    // `--strategies`, which is used for all the compared scenarios.
     if !flags.strategies.is_empty() || plan.runbook.len() > 1 || flags.vary.is_empty() {
         request.runbooks =
             plan.runbook.drain(..).map(|path| runbook::read_file_or_builtin(&path)).collect::<Result<_, _>>()?;
         request.strategies.retain(|name| request.runbooks.is_empty() || name != RUNBOOK_STRATEGY.entry.name);
     }
     let base = source.scenario(&plan).or_else(|failure| {
-        // Load the scenario again without `--set strategy.*` overrides, which may be meant for a variant's strategy.
+        // Loading failed, so retry without the `--set strategy.*` overrides. They may be valid only for the strategies
+        // that are being compared.
         (request.strategy_settings, plan.overrides) =
             plan.overrides.drain(..).partition(|it| is_strategy_setting_override(it));
         match request.strategy_settings.is_empty() {
@@ -182,7 +184,7 @@ fn load_variants(flags: &CompareArgs, terminal: &Terminal) -> Result<ScenarioAnd
     Ok(ScenarioAndVariants { base, grid, variants })
 }
 
-/// Whether an override sets a key in `[strategy]` other than the name.
+/// Whether a `--set KEY=VALUE` argument sets a key in `[strategy]` other than `name` and `hops`.
 fn is_strategy_setting_override(override_text: &str) -> bool {
     let path = override_text.split_once('=').map_or(override_text, |(path, _)| path).trim();
     path.starts_with("strategy.") && !matches!(path, "strategy.name" | "strategy.hops")
@@ -190,7 +192,8 @@ fn is_strategy_setting_override(override_text: &str) -> bool {
 
 fn variants_recorded_in_shards(shards: &MergedShards<RunMetrics>) -> Result<ScenarioAndVariants, Failure> {
     let (base, plans) = shards.base_scenario_and_variants()?;
-    // Take the variant names from the options of the `--shard` results, because older releases record them only there.
+    // Parse the JSON request saved by the `--shard` processes, because older releases store the names of the compared
+    // scenarios only there.
     let question: serde_json::Value = serde_json::from_str(&shards.request_key).unwrap_or_default();
     let name = |index: usize| question["plans"][index][0].as_str().unwrap_or_default().to_owned();
     let variants = plans.iter().enumerate().map(|(index, plan)| Variant { name: name(index), plan: plan.clone() });

@@ -43,9 +43,10 @@ pub(crate) fn run_explain_command(
         return Err(invalid(&format!("the replay has digest {replayed}, but the saved result has {digest}: {help}")));
     }
     let mut reasons = finished.outcome.reasons.clone();
-    // Skip caveats (input that is not simulated, assumed values), because they have no chain of events to explain.
+    // Drop the verdict reasons that only report unsimulated input or assumed values, as no chain of events caused them.
     reasons.retain(|reason| !reason.is_caveat());
-    // If an invariant was violated, omit the "time limit reached" reason: a saved failing run has a short time limit.
+    // Drop the "simulation limit reached" reason if there is any other reason. Saved counterexamples have a short time
+    // limit, so they usually reach it.
     if reasons.iter().any(|reason| reason.law != LIMIT) {
         reasons.retain(|reason| reason.law != LIMIT);
     }

@@ -46,7 +46,7 @@ pub(crate) fn run_fidelity_command(
     let told = |done, of| progress.set_progress(done, of);
     let stop = Some(terminal.interrupt().flag());
     let work = FidelityOptions { seeds: options.seeds, jobs, progress: &told, stop };
-    // Also reproduce the built-in published reports, but only if neither `--measured` nor `--only` is given.
+    // Check the simulator against its built-in published cases too, unless `--measured` or `--only` is given.
     let public = options.measured.is_empty() && options.only.is_none();
     let found = fidelity::compare(&cases, public, work).map_err(simulation_error_to_cli_failure)?;
     drop(progress);

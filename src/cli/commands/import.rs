@@ -25,7 +25,7 @@ pub(crate) fn run_import_command(args: &Args, flags: &ImportArgs, terminal: &mut
         OutputFormat::Text => terminal.print(&imported.scenario)?,
         OutputFormat::Json => terminal.print(&json::render(&imported.json()))?,
     }
-    // Validate after printing: error locations refer to the printed text, which the user may want to fix.
+    // Validate the imported scenario only after printing it, so that the user can see the lines that errors refer to.
     let parsed = scenario::parse("<imported>", &imported.scenario, &[], None);
     terminal.print_warnings(&parsed.map_err(|refused| Failure::Input(format!("{refused:#}")))?);
     let doubtful = imported.counts.guessed + imported.counts.lost + imported.messages.len();

@@ -57,7 +57,7 @@ pub(crate) fn create_file(file: &Path, text: &str) -> Result<(), Failure> {
     let folder = parent_dir(file);
     fs::create_dir_all(folder).map_err(|error| Failure::write_failed(folder, &error))?;
     OutputDir::from_path_unchecked(folder).write_new_file(name, text.as_bytes()).map_err(|failure| match failure {
-        // Report the path that the user asked for, not that of the temporary file.
+        // Name the requested file in the error, instead of the temporary file that was written first.
         Failure::Output { reason, .. } => Failure::write_failed(file, &reason),
         other => other,
     })

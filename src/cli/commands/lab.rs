@@ -45,7 +45,7 @@ fn select_lab_to_grade(dir: &Path, lab_argument: Option<&Path>) -> Result<LabToG
         return Ok(LabToGrade { lab: student_dir::lab_named_in_dir(dir)?, conflicting_lab_id: None });
     };
     let lab = lab_folder::single_lab_named_by(lab_argument)?;
-    // Ignore a damaged `lab.id` file, because `--lab` already names the lab.
+    // Ignore errors from reading which lab the student's directory holds, because `--lab` already names the lab.
     Ok(match ClaimedLabIdentity::read(dir).ok().flatten() {
         None => LabToGrade { lab, conflicting_lab_id: None },
         Some(claim) => match claim.definition_if_same_lab(&lab) {
@@ -105,7 +105,7 @@ fn show_hint(
     if let Some(other) = conflicting_lab_id {
         return Err(lab_folder::path_error(dir, &format!("holds lab {}", escaped(&other)), "omit --lab"));
     }
-    // Repeat the lab exercise's last hint once all its hints have been shown.
+    // Choose the lab's next hint, or its last hint again if the student has seen them all.
     let total = lab.hints.len();
     let number = (student_dir::hints_used(dir, &lab) + 1).min(total);
     let hint = number.checked_sub(1).map(|index| lab_text::hint_with_edits(&lab.hints[index]));

@@ -122,7 +122,7 @@ pub(super) fn export_builtin_lab(
     terminal: &mut Terminal,
 ) -> Result<(), Failure> {
     let mut files = builtin::files_of_lab(&lab_folder::builtin_lab_by_number(number)?.name).unwrap_or_default();
-    // Comment out the lab's `next` setting, which names a sibling lab folder that is not exported.
+    // Comment out `next` in the exported `lab.toml`, because it names another lab's folder, which is not exported.
     files.entry(LAB_SETTINGS_FILE.to_owned()).and_modify(|text| *text = text.replacen("\nnext = ", "\n# next = ", 1));
     ensure_files_do_not_exist(dir, &files)?;
     write_files(dir, &files)?;

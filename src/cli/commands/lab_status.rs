@@ -167,8 +167,8 @@ fn grade_into_status_row(
         Err(failure) => return invalid(row, failure),
     };
     row.name = Some(claim.lab.clone());
-    // Never load the lab definition from a path given in the student's directory, because the student could have
-    // written it.
+    // Look for the lab only among the teacher's `--lab` arguments and the built-in labs. A lab path stored in the
+    // student's directory is never loaded, because the student could have changed it.
     let teachers_lab = teacher_labs.iter().find_map(|lab| claim.definition_if_same_lab(lab));
     let Some(lab) = teachers_lab.or_else(|| claim.builtin_lab_definition()) else {
         return unchecked(row, format!("pass the folder of lab {} with --lab", claim.lab));

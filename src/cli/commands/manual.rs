@@ -18,7 +18,7 @@ pub(crate) fn print_completion_script(shell: Shell, terminal: &mut Terminal) -> 
 
 pub(crate) fn print_man_page(subcommand: Option<&str>, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let mut all = Args::command();
-    // Propagate the global options to the subcommands.
+    // clap's `build` copies the global options into each subcommand, so that their manual pages list them.
     all.build();
     let command = match subcommand {
         None => all,

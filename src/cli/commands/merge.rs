@@ -45,7 +45,8 @@ pub(crate) fn run_merge_command(args: &Args, options: &MergeArgs, terminal: &mut
     }
 }
 
-/// If a `--shard` process's results are missing, returns an error listing those shards and how to run the first.
+/// If some `--shard K/N` processes have no result in `parts`, returns an error message that lists their numbers and the
+/// command that runs the first of them.
 fn missing_shards_error(parts: &[CompletedShard]) -> Option<String> {
     let first = parts.first()?;
     let there = parts.iter().map(|part| part.metadata.part).collect_set();

@@ -51,12 +51,13 @@ pub(crate) fn simulate_patched_manifests(
 ) -> Result<PatchVerdicts, Failure> {
     let imported = patch.import(&manifests.options).map_err(|it| patched_manifest_import_error(&it))?;
     let mut scenario_args = scenario_args.clone();
-    // Drop `--set` overrides of keys that the patch changes, because they describe the manifests before the patch.
+    // Drop the `--set` overrides of keys that the manifest patch changes, because they would override the patched
+    // values.
     let is_patched =
         |set: &String| set.split_once('=').is_some_and(|(path, _)| patch.included.iter().any(|it| it == path.trim()));
     scenario_args.overrides.retain(|set| !is_patched(set));
-    // Remove the `--accept` ids for now. Each names input that is not simulated, and would be an unknown id if the
-    // patch removes that input.
+    // Set the `--accept` ids aside while the patched manifests are loaded. Each id names an unsimulated part of the
+    // manifests, and loading would reject it if the patch removed that part.
     let accept = std::mem::take(&mut scenario_args.accept);
     let source = ScenarioSource::Manifests(Box::new(ImportedManifests {
         imported,
@@ -80,7 +81,7 @@ pub(crate) fn write_folder_atomically(folder: &Path, files: &[(String, String)])
     fs::create_dir_all(parent).and_then(|()| fs::create_dir(&temporary)).map_err(|it| error(&it))?;
     let staging = OutputDir::from_path_unchecked(&temporary);
     let written = files.iter().try_for_each(|(name, text)| staging.write_new_file(name, text.as_bytes()));
-    // The rename never overwrites: it fails if a file or a non-empty directory has appeared at the destination.
+    // Move the finished temporary folder into place. This fails if a file or a non-empty directory is already there.
     written.and_then(|()| fs::rename(&temporary, parent.join(name)).map_err(|it| error(&it))).map_err(|failure| {
         let _ = fs::remove_dir_all(&temporary);
         if let Failure::Output { reason, .. } = &failure { error(reason) } else { failure }
@@ -123,8 +124,8 @@ pub(crate) fn instructions_to_apply_patch(
         return vec![procedure];
     }
     if scenario_args.sources.render && directory.is_some_and(|it| it.join("Chart.yaml").is_file()) {
-        // Helm charts are rendered with a placeholder release name, so the patch's object names would not match the
-        // real release.
+        // Give manual instructions for a Helm chart. It was rendered with a placeholder release name, so the object
+        // names in the generated patch would not match the real release.
         let instruction = "Copy the changes into the chart's values or templates, and run `helm upgrade`.";
         return vec![PatchProcedure::new(instruction, Vec::new())];
     }
@@ -146,8 +147,10 @@ fn kustomization_or_chart_dir(path: &Path) -> &Path {
     if is_root_file { parent_dir(path) } else { path }
 }
 
-/// Returns the steps that add the patch to the kustomization in `directory`. The steps create a new overlay instead if
-/// the patch was computed from the rendered output and would have a different effect inside the kustomization.
+/// Returns the commands that add the kustomize component in `patch_dir` to the kustomization in `directory`.
+///
+/// If the component was computed from rendered manifests (`is_rendered`) and the kustomization could override it, the
+/// commands create a new overlay instead.
 fn steps_to_patch_kustomization(directory: &Path, patch_dir: &Path, is_rendered: bool) -> Option<PatchProcedure> {
     let text = KUSTOMIZATION_FILE_NAMES.iter().find_map(|name| fs::read_to_string(directory.join(name)).ok())?;
     let overrides = |line: &str| {

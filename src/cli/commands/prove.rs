@@ -54,8 +54,8 @@ pub(crate) fn run_prove_command(
     };
     terminal.print_warnings(&plan);
     baseline::check_baseline_usable(options, &plan, &ask)?;
-    // Disable screening with a sample of the faults: a baseline must list every failure, and shards are meant to split
-    // a full search.
+    // Search all faults instead of trying a sample first if `--full-search`, `--baseline` or `--shard` results are
+    // used. A baseline must list every failure, and shards split a full search.
     let is_full = options.full_search || options.baseline.is_some() || merged_shards.is_some();
     let screening = if is_full { FaultSampleScreening::Disabled } else { FaultSampleScreening::Allowed };
     let search = ResumableSearch {
@@ -79,7 +79,8 @@ pub(crate) fn run_prove_command(
     if let Some(mtbf) = options.mtbf {
         proof.risks.assume(FailureRate::MtbfS(mtbf.as_secs_f64()));
     }
-    // Suggest fixes only if the failing run had no injected faults, because a fix would otherwise depend on the fault.
+    // Suggest fixes only for a counterexample without injected faults, because a fix would otherwise depend on the
+    // fault.
     if let Some(found) = proof.counterexample.as_ref().filter(|found| found.faults == 0) {
         let tally = &proof.stages[0].tally;
         let of_one = tally.events / tally.runs.max(1);
@@ -213,7 +214,8 @@ fn run_proof_search(
     let jobs = options.jobs.unwrap_or_default() as usize;
     let (stop, done) = (AtomicBool::new(false), AtomicBool::new(false));
     std::thread::scope(|scope| {
-        // Simulation runs poll a single stop flag. This thread sets it on Ctrl-C or when the wall-clock budget expires.
+        // Start a thread that sets `stop` on Ctrl-C or when the wall-clock time budget ends. Simulations poll only that
+        // flag.
         scope.spawn(|| {
             while !done.load(Ordering::Relaxed) {
                 stop.fetch_or(interrupt.is_set() || over(), Ordering::Relaxed);

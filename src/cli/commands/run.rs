@@ -93,7 +93,8 @@ fn write_result_dir(
 fn write_run_reports(folder: &OutputDir, finished: &sim::FinishedRun, document: &str) -> Result<(), Failure> {
     folder.write(source::SAVED_SCENARIO_FILE, document.as_bytes())?;
     let (outcome, trace) = (&finished.outcome, finished.trace.as_ref());
-    // The report's command refers to the saved scenario, so it still works if the result directory is moved.
+    // In `report.txt`, refer to the saved scenario by a relative path, so that the command to reproduce the run still
+    // works if the result directory is moved.
     let beside = run_command_line(&[source::SAVED_SCENARIO_FILE.to_owned()], outcome.seed);
     let page = text::render_for(outcome, trace, &Style { color: false, command: beside }, ReportDestination::File);
     folder.write("report.txt", page.as_bytes())?;
@@ -145,7 +146,8 @@ mod tests {
         };
         let start = ["rollproof", "run", "my plan.toml", "--set", "app.web.replicas=3", "--strategy", "kops"];
         assert_eq!(plan("my plan.toml"), [&start[..], &["--seed", "7"]].concat());
-        // A scenario from standard input is saved with its overrides applied, so the reproduce command omits `--set`.
+        // A scenario from standard input (`-`) is saved with its overrides applied, so the command to rerun it has no
+        // `--set`.
         assert_eq!(plan("-")[2..], ["out/x/scenario.toml", "--seed", "7"]);
     }
 }

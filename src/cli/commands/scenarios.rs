@@ -64,7 +64,6 @@ pub(crate) fn find_scenario_entry(name: &str, columns: usize) -> Option<ListEntr
             (fs::read_to_string(&path).ok()?, path.to_string_lossy().into_owned(), String::new())
         }
         ScenarioSource::BuiltIn(one) => {
-            // Put each command on its own line, so that it is easy to copy.
             let name = one.name;
             let way = format!("\nRun it:        rollproof run {name}\nSave a copy:   rollproof init --from {name}\n");
             (one.text.to_owned(), name.to_owned(), way)
@@ -72,7 +71,7 @@ pub(crate) fn find_scenario_entry(name: &str, columns: usize) -> Option<ListEntr
         ScenarioSource::Stdin(_) | ScenarioSource::Manifests(_) => return None,
     };
     let about = escaped(&shipped::about(&text)?).into_owned();
-    // If the scenario file has no leading comment, show its one-line summary instead.
+    // Describe the scenario with the comment at the top of its file, or with its one-line summary if it has no comment.
     let said = Some(wrap_leading_comment(&text, columns))
         .filter(|said| !said.is_empty())
         .unwrap_or_else(|| format!("{about}\n"));

@@ -80,7 +80,8 @@ pub(crate) fn load_lab_folder(folder: &Path) -> Result<LabDefinition, Failure> {
     let mut names = vec![LAB_SETTINGS_FILE.to_owned()];
     names.extend(folder.join(LAB_TASK_FILE).exists().then(|| LAB_TASK_FILE.to_owned()));
     for subfolder in [LAB_START_FOLDER, LAB_SOLUTION_FOLDER].into_iter().filter(|name| folder.join(name).exists()) {
-        // Skip the `output` directory that `rollproof run` creates when a lab's author tests the lab's files.
+        // List the subfolder's files except `output`, a directory that `rollproof run` creates if someone runs it
+        // there.
         let files = sorted_visible_paths(&folder.join(subfolder))?.into_iter().filter(|path| !path.ends_with("output"));
         names.extend(files.map(|path| format!("{subfolder}/{}", file_name(&path))));
     }
@@ -98,7 +99,7 @@ pub(crate) fn load_lab_folder(folder: &Path) -> Result<LabDefinition, Failure> {
 /// Reads a small, regular text file, and normalises its line endings.
 pub(crate) fn read_lab_file(path: &Path, help: &str) -> Result<String, Failure> {
     let metadata = fs::metadata(path).map_err(|error| cannot_read_failure(path, &error.to_string(), help))?;
-    // Opening a FIFO would block.
+    // Reject anything but a regular file before opening it, because opening a named pipe (FIFO) would block.
     if !metadata.is_file() {
         return Err(cannot_read_failure(path, "not a regular file", help));
     }

@@ -66,7 +66,8 @@ pub(crate) fn input_is_scenario(scenario_args: &ScenarioArgs) -> bool {
         && scenario_args.scenario.as_ref().is_some_and(is_scenario)
 }
 
-/// Refuses `--context`, `--render` and `--facts` for a scenario, which would ignore them.
+/// Fails if `--context`, `--render` or `--facts` is given. Called when the input is a scenario, because those options
+/// apply only to Kubernetes manifests.
 fn reject_manifest_only_options(scenario_args: &ScenarioArgs) -> Result<(), Failure> {
     let Some(option) = manifests::sources_as_cli_args(&scenario_args.sources).into_iter().next() else { return Ok(()) };
     let message = format!("{option} applies to Kubernetes manifests, but the input is a scenario");
@@ -197,7 +198,8 @@ impl ScenarioSource {
     }
 }
 
-/// If `path` is also a built-in scenario's name, returns `scenarios/NAME.toml`, which still selects that scenario.
+/// Returns `scenarios/NAME.toml` if `path` is the NAME of a built-in scenario. That spelling selects the built-in
+/// scenario even if a directory called NAME exists.
 fn path_of_same_named_builtin(path: &Path) -> Option<String> {
     shipped::find(path.to_str()?).map(|one| format!("scenarios/{}.toml", one.name))
 }

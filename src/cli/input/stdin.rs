@@ -20,14 +20,14 @@ pub(crate) fn read_stdin(terminal: &Terminal) -> Result<Vec<u8>, Failure> {
         terminal.print_note("reading the scenario from standard input; press Ctrl-D to finish");
     }
     let (sender, receiver) = channel();
-    // Read in a separate thread, because a signal does not interrupt a blocking read.
+    // Read stdin in a separate thread, because Ctrl-C does not interrupt a blocking read.
     std::thread::spawn(move || {
         let (mut bytes, mut stdin) = (Vec::new(), io::stdin().lock());
         let read = stdin.by_ref().take(MAX_BYTES + 1).read_to_end(&mut bytes).and_then(|read| {
             let more = read as u64 > MAX_BYTES && is_manifests(&bytes) && names_a_kind(&bytes);
             if more { stdin.take(import::MAX_BYTES - MAX_BYTES).read_to_end(&mut bytes) } else { Ok(read) }
         });
-        // Sending fails only after Ctrl-C, when the main thread has stopped waiting for the input.
+        // Ignore a failed send. It happens only after Ctrl-C, when the main thread no longer waits for stdin.
         let _ = sender.send(read.map(|_| bytes));
     });
     loop {

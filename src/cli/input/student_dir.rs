@@ -23,10 +23,9 @@ const RUN_LAB_START_HINT: &str = "run `rollproof lab start N DIR` to create the 
 #[serde(deny_unknown_fields)]
 pub(crate) struct ClaimedLabIdentity {
     pub(crate) lab: String,
-    /// The teacher's lab folder that the directory was started from. `None` for a built-in lab.
+    /// The folder of the teacher's lab that `rollproof lab start` copied for the student. `None` for a built-in lab.
     pub(crate) folder: Option<PathBuf>,
-    /// Whether the lab was identified by its scenario's name, because the directory has no `lab.id` file (release 0.2
-    /// or earlier).
+    /// True if the student's directory has no `lab.id` file, because rollproof 0.2 or earlier created it.
     #[serde(skip)]
     is_first_edition: bool,
 }
@@ -58,13 +57,14 @@ impl ClaimedLabIdentity {
         format!("# Tells `rollproof lab check` which lab this directory holds. Do not edit.\n{keys}")
     }
 
-    /// Returns the built-in lab that the student's directory identifies, in the version that the directory was created
-    /// from. `None` for a teacher's own lab or an unknown name.
+    /// Returns the definition of the built-in lab that the student's directory names. A directory from rollproof 0.2 or
+    /// earlier may get that release's definition. `None` for a teacher's own lab or an unknown name.
     pub(crate) fn builtin_lab_definition(&self) -> Option<LabDefinition> {
         let current = builtin::find_lab_by_name(&self.lab).filter(|_| self.folder.is_none())?;
         let number = current.number?;
         match lab::find(number).filter(|_| self.is_first_edition) {
-            // Use the lab exercise's older definition only if its starting scenario differs from the current one.
+            // Use the lab's definition from rollproof 0.2 only if the scenario that students start from has changed
+            // since.
             Some(first) if current.starting_files.get(SCENARIO_FILE).is_none_or(|start| start != first.start) => {
                 Some(first.to_numbered_definition(number))
             }

@@ -8,9 +8,9 @@ const MIN_TIME_FOR_ETA: Duration = Duration::from_secs(3);
 /// The remaining time is estimated only from a period in which at least this many items were completed.
 const MIN_ITEMS_FOR_ETA: u64 = 16;
 
-/// Estimates the remaining time from samples of elapsed time and completed items.
+/// Estimates the remaining time of a task from samples of its elapsed time and completed items.
 ///
-/// Only the later half of the elapsed time counts, because early work may be slower, or restored from a journal.
+/// Only the later half of the elapsed time counts, because early items may be slower, or loaded from saved results.
 #[derive(Debug, Default)]
 pub(crate) struct EtaEstimator {
     /// Samples of elapsed time and completed items. The oldest is from about half of the elapsed time.
@@ -21,7 +21,8 @@ pub(crate) struct EtaEstimator {
 impl EtaEstimator {
     pub(crate) fn record(&mut self, elapsed: Duration, done: u64) {
         self.latest_sample = (elapsed, done);
-        // Space the samples geometrically, so that a few dozen cover any duration.
+        // Store a sample only after the elapsed time has grown by about 1/32, so that a few dozen samples cover any
+        // duration.
         if self.samples.back().is_none_or(|(last, _)| elapsed >= *last + *last / 32 + MIN_TIME_FOR_ETA / 32) {
             self.samples.push_back(self.latest_sample);
         }
@@ -44,7 +45,8 @@ impl EtaEstimator {
 mod tests {
     use super::*;
 
-    /// The estimated seconds left after these samples of elapsed seconds and completed items.
+    /// Feeds `(elapsed seconds, completed items)` samples to an `EtaEstimator`, and returns its estimate of the seconds
+    /// left.
     fn estimated_seconds_left(samples: impl IntoIterator<Item = (u64, u64)>, total: u64) -> Option<u64> {
         let mut pace = EtaEstimator::default();
         samples.into_iter().for_each(|(second, done)| pace.record(Duration::from_secs(second), done));

@@ -104,7 +104,8 @@ impl StageProgress {
             return;
         }
         if is_new {
-            // Reset the time estimate, because the previous stage's rate does not predict the new stage's.
+            // A new stage has started. Restart the estimate of the remaining time, because each stage has its own
+            // speed.
             (course.started_at, course.eta_estimator) = (passed, EtaEstimator::default());
             course.name_and_template = Some((stage_name.to_owned(), figures));
             set_template(&self.bar, &format!("{stage_name}{figures} ({{elapsed}} elapsed{{msg}}"));
@@ -116,11 +117,11 @@ impl StageProgress {
             state.set_len(total.max(done));
             state.set_pos(done);
         });
-        // Only `set_message` redraws the bar, so its counters and its time estimate always come from the same update.
+        // Set the message last. Only this call redraws the bar, so its counters and its time estimate change together.
         self.bar.set_message(course.eta_and_notice_text(total));
         if self.is_visible && self.bar.is_hidden() {
             self.bar.set_draw_target(ProgressDrawTarget::stderr_with_hz(PROGRESS_REDRAW_HZ));
-            // Keep the elapsed time ticking during a long run.
+            // Redraw the progress bar on a timer, so that its elapsed time advances while no work completes.
             self.bar.enable_steady_tick(PROGRESS_DISPLAY_DELAY);
         }
     }
@@ -159,7 +160,7 @@ pub(crate) struct RunSpinner {
 }
 
 impl RunSpinner {
-    /// Creates a spinner labelled `label`, which is drawn only if `is_visible` is set.
+    /// Creates a terminal spinner that shows `label`. It is drawn only if `is_visible` is true.
     #[expect(
         clippy::disallowed_methods,
         reason = "the progress display needs the wall clock; no simulation result depends on it"

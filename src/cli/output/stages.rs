@@ -9,13 +9,14 @@ use rollproof::statistics::sequential::{RateTest, TrialCounts};
 use super::progress::StageProgress;
 
 pub(crate) struct ProofProgressTotals {
-    /// The number of passing seeds after which random sampling stops. 0 (unknown) with `--faults-per-hour`, which also
-    /// counts failing runs.
+    /// How many random seeds must pass before `rollproof prove` stops sampling. 0 means unknown, as with
+    /// `--faults-per-hour`, where sampling continues after a failure.
     passing_runs_needed: u64,
 }
 
 impl ProofProgressTotals {
-    /// Finds by binary search how many passing runs show a failure rate below the bound at the requested confidence.
+    /// Computes, by binary search, how many passing runs show that the failure rate is below `options.bound` with
+    /// `options.confidence`.
     pub(crate) fn for_proof(request: &ProveOptions) -> ProofProgressTotals {
         if request.faults_per_hour.is_some() {
             return ProofProgressTotals { passing_runs_needed: 0 };
@@ -42,7 +43,7 @@ impl ProofProgressTotals {
         match (progress::is_sampling(stage_name), self.passing_runs_needed) {
             (false, _) => (stage_name, done, total),
             (true, 0) => (stage_name, done, 0),
-            // Cap the progress count, because the last batch of runs may overshoot the expected number of runs.
+            // Never show more runs done than needed. Runs execute in batches, so the last batch may exceed that number.
             (true, enough) => (stage_name, done.min(enough), enough),
         }
     }

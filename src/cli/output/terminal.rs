@@ -27,7 +27,8 @@ impl Terminal {
         let color = match color {
             ColorMode::Always => true,
             ColorMode::Never => false,
-            // Respects NO_COLOR, CLICOLOR, CLICOLOR_FORCE and TERM, then checks whether stdout is a terminal.
+            // `AutoStream::choice` reads NO_COLOR, CLICOLOR, CLICOLOR_FORCE and TERM, then checks whether stdout is a
+            // terminal.
             ColorMode::Auto => AutoStream::choice(&stdout) != ColorChoice::Never,
         };
         let stdout = PipeTolerantWriter { out: stdout, closed: false };

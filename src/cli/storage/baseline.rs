@@ -63,7 +63,7 @@ pub(crate) fn compare_with_baseline(file: &Path, proof: &Proof) -> Result<Baseli
 /// If the file cannot be read or written.
 pub(crate) fn update_baseline(file: &Path, proof: &Proof) -> Result<BaselineOutcome, Failure> {
     let folder = parent_dir(file);
-    // Lock the file of accepted results until the function returns, so that concurrent `prove` commands lose no update.
+    // Hold a lock on the baseline file until this function returns, so that concurrent `prove` commands lose no update.
     let _held = lock_baseline(file).map_err(|error| Failure::write_failed(file, &error))?;
     let mut baseline = if file.exists() { read_baseline(file)? } else { BaselineFile::default() };
     let line = match AcceptedResult::of(proof).unfinished {
@@ -83,7 +83,8 @@ fn lock_baseline(file: &Path) -> io::Result<File> {
     folder.lock()?;
     Ok(folder)
 }
-/// Blocks until a `.lock` file next to the baseline is locked. Only Unix can open and lock a directory.
+/// Waits for an exclusive lock on a `.lock` file next to `file`. The Unix version locks the parent directory instead,
+/// which other systems cannot do.
 #[cfg(not(unix))]
 fn lock_baseline(file: &Path) -> io::Result<File> {
     let beside = File::create(file.with_extension("lock"))?;

@@ -121,7 +121,7 @@ impl OutputDir {
         let temp = self.path.join(format!(".{name}.{}.tmp", std::process::id()));
         let create = || OpenOptions::new().write(true).create_new(true).open(&temp);
         let file = match create() {
-            // Replace an existing temporary file: it was left behind by a killed process that had the same PID.
+            // If the temporary file already exists, replace it. A killed process with the same PID left it behind.
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
                 fs::remove_file(&temp).and_then(|()| create())
             }
@@ -137,7 +137,7 @@ fn rename_exclusively(source: &Path, target: &Path) -> io::Result<()> {
     match fs::hard_link(source, target) {
         Ok(()) => fs::remove_file(source),
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Err(error),
-        // Some file systems have no hard links. There, an empty file reserves the name.
+        // If the file system has no hard links, claim the target name by creating an empty file, then rename over it.
         Err(_) => File::create_new(target).map(drop).and_then(|()| fs::rename(source, target)),
     }
 }

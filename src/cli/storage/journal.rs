@@ -1,7 +1,8 @@
-//! A journal file of a proof's completed batches or a comparison's completed runs, for resuming after an interruption.
+//! Saves the completed simulation runs of `prove` and `compare` in a file, so that an interrupted command can resume.
 //!
-//! The first line identifies the request; a different request starts a new journal. Each further line is a checksum
-//! followed by one batch or run. A truncated or corrupt line is dropped, along with everything after it.
+//! The first line identifies the command and its options; a different command starts a new file. Each further line is a
+//! checksum followed by one run (`compare`) or one batch of runs (`prove`). A truncated or corrupt line is dropped,
+//! along with everything after it.
 
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
@@ -20,11 +21,12 @@ use crate::cli::exit::{Failure, JOURNAL_FILE};
 /// An append-only file of completed simulation runs, from which an interrupted `prove` or `compare` resumes.
 pub(crate) struct FileJournal<T> {
     completed: BTreeMap<String, T>,
-    /// Results that other processes (shards) computed and that are being merged, by name.
+    /// The results that separate `--shard` processes computed, keyed by the name of the run or batch of runs.
     shard_results: BTreeMap<String, T>,
-    /// The open file, or the error that stopped writes to it. After an error, the search continues without saving runs.
+    /// The open journal file and its path, or the error that stopped writes to it. After an error, simulation continues
+    /// without saving its runs.
     file: Result<(File, PathBuf), Failure>,
-    /// Whether a write error is fatal. True for a `--shard` process, whose only output is this file.
+    /// Whether failing to write the journal file is fatal. True for a `--shard` process, which has no other output.
     must_be_writable: bool,
 }
 
@@ -77,7 +79,7 @@ impl<T: DeserializeOwned + Serialize> FileJournal<T> {
         self.shard_results = shard_results;
     }
 
-    /// The number of batches or runs that the file held when it was opened.
+    /// The number of saved results (single runs or batches of runs) that were read when the journal file was opened.
     pub(crate) fn restored_entry_count(&self) -> usize {
         self.completed.len()
     }
@@ -152,7 +154,8 @@ impl Journal for FileJournal<StoredRunBatch> {
     fn known(&self, batch: &str) -> Option<RunTotals> {
         let joined = || {
             let stored = self.shard_results.get(batch)?;
-            // Ignore a failed write, because the `--shard` process that computed these results has its own copy.
+            // Copy the `--shard` process's result into this journal file. A failed write is harmless, as the original
+            // remains.
             let _ = self.file.as_ref().map(|(file, _)| append_journal_entry(file, batch, stored));
             Some(stored)
         };

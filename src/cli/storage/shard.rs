@@ -50,7 +50,8 @@ impl ShardMetadata {
 /// A copy of a scenario in the output of a `--shard` process, because the original files may be on another machine.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct StoredScenario {
-    /// The name for a scenario without a `name` key. Adding that key to the TOML would change the scenario's hash.
+    /// The scenario's name, used if its TOML has no `name` key. It is stored separately, because adding that key would
+    /// change the scenario's hash.
     name: String,
     toml: String,
     /// The `FILE:LINE` of each workload in the original input. Empty in the `--shard` output of earlier releases.
@@ -201,8 +202,8 @@ impl<T> MergedShards<T> {
         Ok((first.clone(), others))
     }
 
-    /// Returns the runs that `--shard` processes computed for the `prove` or `compare` command that `request_key`
-    /// identifies. Results from an earlier release are dropped, to be computed again.
+    /// Returns the saved runs of the merged `--shard` processes if they ran the command that `request_key` identifies.
+    /// Returns no runs if an older rollproof release ran that command, so that they are simulated again.
     fn into_results(self, request_key: &str, terminal: &Terminal) -> Result<BTreeMap<String, T>, Failure> {
         if self.request_key == request_key {
             return Ok(self.results);
@@ -235,8 +236,8 @@ struct ProgramAndModelVersion {
     program: [u32; 3],
 }
 
-/// Returns the rollproof version that wrote a `--shard` result, if that version is older than the running one. The
-/// shard's JSON options, `stored_request`, must equal `current_request` apart from the version.
+/// Compares two JSON descriptions of a command. If they differ only in that `stored_request` comes from an older
+/// rollproof version, returns that version.
 fn shard_version_if_older_but_same_args(stored_request: &str, current_request: &str) -> Option<ProgramAndModelVersion> {
     let split = |request: &str| {
         let mut fields = serde_json::from_str::<Map<String, Value>>(request).ok()?;

@@ -1,5 +1,5 @@
-//! The first edition of the built-in labs. Students' directories from earlier releases are compared with these starting
-//! scenarios, so their values must not change. The current labs are in `src/lab/builtin/`.
+//! The built-in labs as rollproof 0.2 defined them. Students' directories from that release are compared with these
+//! starting scenarios, so their values must not change. The current labs are in `src/lab/builtin/`.
 
 pub mod activity;
 pub mod budget;

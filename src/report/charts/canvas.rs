@@ -108,7 +108,7 @@ impl Canvas {
     pub(crate) fn hatch(&mut self, x: i32, y: i32, w: i32, h: i32, spacing: i32, color: Rgba) {
         let mut start = x - h + (spacing - (x - h).rem_euclid(spacing)) % spacing;
         while start < x + w {
-            // The line from (start, y + h) to (start + h, y), clipped to the rectangle.
+            // Each hatch line rises at 45 degrees from x = `start`. Clip its horizontal extent to the rectangle.
             let (from, to) = (start.max(x), (start + h).min(x + w));
             if from < to {
                 self.line((from, y + h - (from - start)), (to, y + h - (to - start)), color);
@@ -213,7 +213,7 @@ pub(crate) fn truncate_to(text: &str, max_width: i32, size: i32, bold: bool) -> 
     if text_width(&text, size, bold) <= max_width {
         return text;
     }
-    // Cap the number of characters to measure: no letter is narrower than a fifth of the font size.
+    // At most this many characters can fit in `max_width`, because no letter is narrower than a fifth of the font size.
     let most = (max_width.max(0) * 5 / size.max(1)) as usize;
     let mut cut: String = text.chars().take(most + 1).collect();
     while !cut.is_empty() && text_width(&format!("{cut}…"), size, bold) > max_width {
@@ -255,8 +255,8 @@ fn encode_png(pixels: &[u8], width: u32, height: u32) -> Result<Vec<u8>, png::En
     let mut file = Vec::new();
     let mut encoder = png::Encoder::new(&mut file, width, height);
     encoder.set_color(png::ColorType::Rgb);
-    // Charts are mostly flat colour, so compress quickly: trying other PNG filters or higher compression levels takes
-    // longer than simulating a small run.
+    // Use a low compression level and one fixed filter. Charts are mostly flat colour, and better PNG compression would
+    // take longer than simulating a small run.
     encoder.set_deflate_compression(png::DeflateCompression::Level(2));
     encoder.set_filter(png::Filter::Up);
     let mut writer = encoder.write_header()?;

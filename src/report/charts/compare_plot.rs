@@ -1,4 +1,5 @@
-//! The cost of each variant against its duration, with the unsafe variants marked.
+//! Scatter plot for `rollproof compare`: each compared scenario's cost against its upgrade duration, with the unsafe
+//! ones marked.
 //!
 //! Points carry their rank, and the names are listed beside the plot, so that no name is cut or overprinted.
 
@@ -67,7 +68,7 @@ impl ZeroBasedAxis {
     /// Creates an axis up to at least `highest`, with the first tick distance in `tick_spacings` that needs few enough
     /// ticks.
     fn new(highest: f64, mut tick_spacings: impl Iterator<Item = f64>, pixel_range: (i32, i32)) -> ZeroBasedAxis {
-        // Extend the axis by 5% to leave space for the rank badge of the highest value.
+        // End the axis 5% above the highest value, so that the marker drawn at that value fits inside the plot.
         let end = highest * 1.05;
         let step = tick_spacings.find(|step| step * MAX_AXIS_TICK_INTERVALS >= end).unwrap_or(end);
         ZeroBasedAxis { tick_spacing: step, interval_count: (libm::ceil(end / step) as i32).max(1), pixel_range }

@@ -23,7 +23,7 @@ const METRIC_ROW_HEIGHT_PX: i32 = 24;
 const HEADING_HEIGHT_PX: i32 = 34;
 const DATA_DOT_RADIUS_PX: i32 = 5;
 
-/// Renders the plot as SVG.
+/// Plots an experiment's real measurements against the simulated values, as SVG.
 ///
 /// # Errors
 /// Fails only because of a bug: the fonts and the output are in memory.
@@ -31,7 +31,7 @@ pub fn svg(family: &ExperimentResult) -> Result<String, DrawError> {
     draw_fidelity_plot(family).svg()
 }
 
-/// Renders the plot as a PNG that is 1200 pixels wide.
+/// Plots an experiment's real measurements against the simulated values, as a PNG that is 1200 pixels wide.
 ///
 /// # Errors
 /// Fails only because of a bug: the fonts and the output are in memory.

@@ -1,4 +1,4 @@
-//! A heat map of a comparison with two factors: one cell for each combination, shaded by its duration.
+//! A heat map for a comparison that varies two settings. Each cell is one pair of values, shaded by upgrade duration.
 
 use super::canvas::{Align, CHART_WIDTH_PX, CONTENT_LEFT_PX, CONTENT_RIGHT_PX, Canvas, DrawError, truncate_to};
 use super::compare_plot::{NOTE_FONT_PX, TEXT_FONT_PX, TEXT_LINE_HEIGHT_PX, TITLE_HEIGHT_PX, wrap_name};
@@ -12,7 +12,8 @@ use crate::scenario::grid::Factor;
 const CELL_GRID_LEFT_PX: i32 = 270;
 const MIN_HEAT_MAP_CELL_HEIGHT_PX: i32 = 64;
 const HEAT_MAP_CELL_GAP_PX: i32 = 4;
-/// The opacity of the fastest and the slowest safe cell, in percent. Dark text stays readable on both.
+/// The opacity of the heat map cells of the fastest and of the slowest safe upgrade, in percent. Dark text stays
+/// readable on both.
 const CELL_OPACITY_RANGE_PERCENT: (f64, f64) = (8.0, 55.0);
 
 /// The heat map of a comparison.
@@ -35,25 +36,25 @@ impl HeatMap {
         varied_factors(comparison).is_some()
     }
 
-    /// The chart as SVG.
+    /// Renders the heat map as SVG.
     ///
     /// # Errors
-    /// Only because of a bug: the fonts and the output are in memory.
+    /// Fails only because of a bug: the fonts and the output are in memory.
     pub fn svg(&self) -> Result<String, DrawError> {
         self.0.svg()
     }
 
-    /// The chart as PNG, 1200 pixels wide.
+    /// Renders the heat map as a PNG that is 1200 pixels wide.
     ///
     /// # Errors
-    /// Only because of a bug: the fonts and the output are in memory.
+    /// Fails only because of a bug: the fonts and the output are in memory.
     pub fn png(&self) -> Result<Vec<u8>, DrawError> {
         self.0.png()
     }
 }
 
-/// The two varied settings, each with its index: first the one for the heat map's rows, which has at least as many
-/// values, then the one for its columns.
+/// Returns the settings for the heat map's rows and columns, each with its index in `comparison.factors`. The setting
+/// with more values gets the rows. `None` unless the comparison varies exactly two settings.
 fn varied_factors(comparison: &Comparison) -> Option<[(usize, &Factor); 2]> {
     let varied = comparison.factors.iter().enumerate().filter(|(_, it)| it.values.len() > 1).collect_vec();
     let [first, second] = varied[..] else { return None };

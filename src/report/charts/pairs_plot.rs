@@ -75,7 +75,8 @@ fn draw_pairwise_chart(comparison: &Comparison) -> Canvas {
 }
 
 impl MetricPanel {
-    /// Half the range of the panel's axis of differences between variants, in seconds.
+    /// Returns the distance from zero to each end of this panel's axis, in seconds. It is rounded up so that the
+    /// confidence intervals of all `pairs` fit.
     fn axis_half_range_secs(&self, pairs: &[PairedComparison]) -> f64 {
         let ends = pairs.iter().filter_map(self.interval).flat_map(|(low, high)| [low.abs(), high.abs()]);
         let most = ends.fold(1.0, f64::max);

@@ -76,7 +76,8 @@ pub(crate) const fn loss_color(loss: LossCause) -> Rgba {
         LossCause::NoEndpoint => BLUE,
         LossCause::Overload => ORANGE,
         LossCause::StreamDropped => SKY_BLUE,
-        // Request loss is never drawn in green, because green signals success.
+        // Use dark red, brown and grey for the remaining causes of lost requests. Green is avoided, because it signals
+        // success.
         LossCause::NoTarget => opaque_rgb(0x88, 0x11, 0x44),
         LossCause::ServerError => opaque_rgb(0x99, 0x44, 0x00),
         LossCause::Dns => opaque_rgb(0x66, 0x66, 0x66),

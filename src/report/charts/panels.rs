@@ -33,8 +33,8 @@ impl TimeAxis {
         self.right - self.left
     }
 
-    /// The left edge and width of a time interval, at least `min_width` pixels wide and clipped to the axis. `None` if
-    /// the interval is outside the axis.
+    /// Converts a time interval to `(left edge, width)` in pixels, clipped to the axis and at least `min_width` wide.
+    /// `None` if the interval is outside the axis.
     pub(crate) fn pixel_span(&self, interval: Interval, min_width: i32) -> Option<(i32, i32)> {
         let (from, to) = interval;
         if to < self.start_secs || from > self.end_secs {
@@ -144,7 +144,8 @@ pub(crate) fn draw_api(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, st
     };
     draw_panel_labels(canvas, axis, area, "API server", &note);
     let mut ordered = pieces;
-    // Sort so that worse API states are drawn last, and a short outage is not painted over.
+    // Sort the intervals from healthy to unavailable, so that a short API server outage is drawn last and stays
+    // visible.
     ordered.dyn_sort_by_key(|&(_, api)| api);
     for (stretch, api) in ordered {
         let min_width = if api == ApiHealth::Available { 1 } else { MIN_EVENT_MARK_WIDTH_PX };
@@ -192,8 +193,8 @@ pub(crate) fn draw_ready_pods(canvas: &mut Canvas, axis: &TimeAxis, area: PanelA
     let y = |pods: i64| area.bottom() - (i64::from(area.height - 3) * pods / most) as i32;
     let mut line = Vec::new();
     for (stretch, pods) in axis.step_intervals(&app.steps) {
-        // Periods with no ready pods get a minimum width, so that they are always visible. Other periods do not,
-        // because overlapping translucent bars would look darker.
+        // Widen only the periods with zero ready pods, so that they are always visible. Widening the others would make
+        // their translucent bars overlap and look darker.
         let min_width = if pods == 0 { MIN_EVENT_MARK_WIDTH_PX } else { 0 };
         let Some((x, w)) = axis.pixel_span(stretch, min_width) else { continue };
         let ink = if pods == 0 { VERMILLION } else { SKY_BLUE.with_opacity(45) };
@@ -238,7 +239,8 @@ pub(crate) fn draw_requests(canvas: &mut Canvas, axis: &TimeAxis, area: PanelAre
     }
     draw_tick_label(canvas, axis, bars.top + 5, &format_count(top.round() as u64));
     draw_tick_label(canvas, axis, bars.bottom() - 5, "0");
-    // Label the middle of the logarithmic axis, so that a few lost requests do not look like half of all requests.
+    // Pick the power of ten nearest the middle of the logarithmic axis as an extra tick label. Without it, a few lost
+    // requests would look like half of all requests.
     let powers = (0..10).map(|power| 10_u64.pow(power));
     let middle = powers.min_by_key(|rate| (up(*rate as f64) - bars.height / 2).abs()).unwrap_or(1);
     if (16..=bars.height - 16).contains(&up(middle as f64)) {

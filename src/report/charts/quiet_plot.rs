@@ -14,7 +14,7 @@ const PLOT_TOP_PX: i32 = 100;
 const FAULT_ROW_HEIGHT_PX: i32 = 44;
 const BAR_HEIGHT_PX: i32 = 13;
 
-/// Renders the chart as SVG.
+/// Renders an SVG bar chart of how long each fault kind puts requests at risk, without and during the upgrade.
 ///
 /// # Errors
 /// Fails only because of a bug: the fonts and the output are in memory.
@@ -22,7 +22,7 @@ pub fn svg(proof: &Proof) -> Result<String, DrawError> {
     draw_risk_bar_chart(proof).svg()
 }
 
-/// Renders the chart as a PNG that is 1200 pixels wide.
+/// Renders the same bar chart as [`svg`], as a PNG that is 1200 pixels wide.
 ///
 /// # Errors
 /// Fails only because of a bug: the fonts and the output are in memory.

@@ -32,23 +32,23 @@ const HARM_SHADES: [HarmShade; 3] = [
 const AXIS_TICK_SECS: [u64; 9] = [10, 30, 60, 300, 600, 1_800, 3_600, 10_800, 43_200];
 const MAX_AXIS_TICKS: u64 = 12;
 
-/// Whether the proof found any harm from faults that the plot would show.
+/// Whether any injected fault in the proof did extra harm during the upgrade, so that [`svg`] has something to plot.
 pub fn has_marks(proof: &Proof) -> bool {
     !proof.risks.map.points.is_empty()
 }
 
-/// Draws the plot as SVG.
+/// Renders an SVG plot of the harm that each fault kind does at each time during the upgrade.
 ///
 /// # Errors
-/// Fails only because of a bug: the fonts and the target are in memory.
+/// Fails only because of a bug: the fonts and the output are in memory.
 pub fn svg(proof: &Proof) -> Result<String, DrawError> {
     draw_fault_impact_plot(proof).svg()
 }
 
-/// Draws the plot as a PNG that is 1200 pixels wide.
+/// Renders the same plot as [`svg`], as a PNG that is 1200 pixels wide.
 ///
 /// # Errors
-/// Fails only because of a bug: the fonts and the target are in memory.
+/// Fails only because of a bug: the fonts and the output are in memory.
 pub fn png(proof: &Proof) -> Result<Vec<u8>, DrawError> {
     draw_fault_impact_plot(proof).png()
 }
@@ -84,12 +84,14 @@ fn draw_fault_impact_plot(proof: &Proof) -> Canvas {
         }
     }
     for (top, (kind, _)) in kinds {
-        // The plot's marks are translucent and overlaps would look darker, so draw only the worst mark in each column.
+        // Keep only the most harmful fault injection in each column of the plot, because overlapping translucent marks
+        // would look darker.
         let mut columns = std::collections::BTreeMap::new();
         for mark in map.points.iter().filter(|mark| mark.kind == *kind) {
             let worst: &mut (bool, u64) =
                 columns.entry((x(mark.second as f64) - PLOT_LEFT_PX) / INJECTION_MARK_WIDTH_PX).or_default();
-            // An invariant violation that has no duration gets the darkest shade.
+            // An `extra_ms` of 0 marks an invariant violation, which has no duration. Rank it as the longest possible
+            // harm.
             *worst = (*worst).max((mark.is_flaw, if mark.extra_ms == 0 { u64::MAX } else { mark.extra_ms }));
         }
         for (column, (is_flaw, extra_ms)) in columns {

@@ -45,7 +45,7 @@ fn draw_node(canvas: &mut Canvas, axis: &TimeAxis, row: PanelArea, lane: &Timeli
             canvas.fill(x, row.bottom() - 3, w, 3, TEXT_COLOR);
         }
     }
-    // Upgrade phase bars leave a strip at the row's bottom uncovered, to show the node's version and readiness.
+    // Leave a strip at the bottom of the node's row free of phase bars, so that its version and readiness stay visible.
     let rim = (row.height / 7).clamp(1, 4);
     for &(stretch, phase) in &lane.phases {
         if let Some((x, w)) = axis.pixel_span(stretch, MIN_PHASE_WIDTH_PX) {
@@ -74,7 +74,7 @@ fn draw_phase_names(
     }
 }
 
-/// Labels each instance with its Kubernetes version, in its longest interval without an upgrade phase.
+/// Writes the Kubernetes version of each node in a timeline row, in the node's longest gap between upgrade phases.
 fn draw_version_names(canvas: &mut Canvas, axis: &TimeAxis, row: PanelArea, lane: &TimelineLane) {
     if row.height < MIN_NODE_ROW_HEIGHT_PX - 2 {
         return;
@@ -107,7 +107,8 @@ pub(crate) fn version_color(version: Version, versions: &[Version]) -> palette::
     palette::version_shade(index, versions.len())
 }
 
-/// Draws a node pool as areas: above, the Ready nodes by version and the other nodes; below, the nodes in each phase.
+/// Draws a node pool as two stacked area charts over time. The upper one counts Ready nodes by Kubernetes version, plus
+/// the nodes that are not Ready. The lower one counts the nodes in each upgrade phase.
 pub(crate) fn draw_pool(
     canvas: &mut Canvas,
     axis: &TimeAxis,
@@ -147,7 +148,7 @@ pub(crate) fn draw_pool(
     by_phase.draw(canvas, axis, below, most, &StepPhase::ALL.map(palette::phase_color));
 }
 
-/// Mean node counts by column and series, for a stacked area chart.
+/// The data of a stacked area chart: the mean number of nodes in each category (series) for each time slice (column).
 struct NodeAreaChart {
     series_count: usize,
     mean_node_counts: Vec<f64>,
@@ -220,7 +221,7 @@ impl NodeAreaChart {
     }
 }
 
-/// The upgrade phases that occur in the lanes, in the order of the legend.
+/// The upgrade phases that occur in at least one of the timeline's rows, in the order of the legend.
 pub(crate) fn phases_used(lanes: &[TimelineLane]) -> Vec<StepPhase> {
     let used = |phase: &StepPhase| lanes.iter().any(|lane| lane.phases.iter().any(|(_, other)| other == phase));
     StepPhase::ALL.into_iter().filter(used).collect_vec()

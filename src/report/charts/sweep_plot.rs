@@ -40,7 +40,8 @@ struct ChartSeries<'a> {
 pub struct SweepCharts(Canvas);
 
 impl SweepCharts {
-    /// The distributions of a proof's random runs, by number of faults. `None` if the proof has no random runs.
+    /// Charts the lost requests and upgrade durations of a proof's random runs, with one series for each number of
+    /// injected faults. `None` if the proof has no random runs.
     pub fn of_proof(proof: &Proof) -> Option<SweepCharts> {
         let sampled = proof.stages.iter().filter(|stage| stage.method == SearchMethod::Sampled);
         let name = |stage: &ProofStage| match stage.faults {
@@ -49,13 +50,14 @@ impl SweepCharts {
         };
         SweepCharts::from_sweeps(&proof.scenario.name, sampled.map(|stage| (name(stage), &stage.tally.sweep)))
     }
-    /// The distributions of a comparison's top-ranked variants, as many as there are colours.
+    /// Charts the lost requests and upgrade durations of the best-ranked scenarios in a comparison, with one series for
+    /// each. The number of available colours limits how many are shown.
     pub fn of_comparison(found: &Comparison) -> Option<SweepCharts> {
         let name = match found.rows.len() > SERIES_COLORS.len() {
             true => format!("{}, top {} of {} variants", found.scenario.name, SERIES_COLORS.len(), found.rows.len()),
             false => found.scenario.name.clone(),
         };
-        // Truncate each variant's label so that the legend fits in two rows of three entries.
+        // Truncate each legend label to 260 pixels, so that three labels fit in a row.
         let label = |rank: usize, label: &str| truncate_to(&format!("#{rank} {label}"), 260, SMALL_FONT_PX, false);
         let sweeps = found.rows.iter().zip(1..).map(|(row, rank)| (label(rank, &row.label), &row.sweep));
         SweepCharts::from_sweeps(&name, sweeps)
@@ -72,10 +74,10 @@ impl SweepCharts {
         }
         (!lines.is_empty()).then(|| SweepCharts(draw_distributions(scenario, &lines)))
     }
-    /// Renders the chart as SVG.
+    /// Renders the charts of lost requests and upgrade durations as one SVG image.
     ///
     /// # Errors
-    /// Only because of a bug: the fonts and the output are in memory.
+    /// Fails only because of a bug: the fonts and the output are in memory.
     pub fn svg(&self) -> Result<String, DrawError> {
         self.0.svg()
     }
@@ -215,7 +217,7 @@ fn cumulative_run_shares<'a>(
 fn draw_lost_requests_cdf(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
     let most = lines.iter().filter_map(|line| line.sweep.lost.keys().next_back()).max().copied().unwrap_or_default();
     let decades = (1..).find(|decades| most < 10_u64.saturating_pow(*decades)).unwrap_or(1);
-    // Logarithmic scale that includes zero: 0 lost requests are drawn at position 0, 1 at position 1, 10 at position 2.
+    // Map a count of lost requests to a logarithmic axis that includes zero: 0 maps to 0, 1 to 1, and 10 to 2.
     let place = |lost: f64| if lost < 1.0 { 0.0 } else { 1.0 + libm::log10(lost) };
     let frame = PanelFrame { x_range: (84, 580), y_range: (130, 370), x_max: f64::from(decades) + 1.0 };
     let label = |power: u32| match power {

@@ -32,7 +32,8 @@ const TIME_AXIS_LEFT_PX: i32 = 212;
 /// Top of the content below the title and verdict, in pixels.
 const CONTENT_TOP_PX: i32 = 88;
 const PANEL_GAP_PX: i32 = 14;
-/// The maximum number of workloads that get a panel. Only one workload does if the node lanes need the space.
+/// The maximum number of workloads whose ready pods the timeline chart plots. It plots only one if the rows of nodes
+/// would not fit otherwise.
 const MAX_WORKLOAD_PANELS: usize = 3;
 /// The maximum number of node pool panels. If there are more pools, the smallest share the last panel.
 const MAX_NODE_POOL_PANELS: usize = 3;
@@ -78,7 +79,7 @@ fn draw_timeline(outcome: &Outcome, trace: &Trace) -> Canvas {
     let mut canvas = Canvas::new(CHART_WIDTH_PX, CHART_HEIGHT_PX);
     draw_heading(&mut canvas, outcome, trace);
     let legend = legend_rows(outcome, trace, &data);
-    // Measure the legend on a scratch canvas, so that it can be aligned with the bottom edge.
+    // Draw the legend on a throwaway canvas first to get its height, so that it can be aligned with the bottom edge.
     let height = legend::draw_legend(&mut Canvas::new(0, 0), CONTENT_LEFT_PX, 0, &legend);
     let bottom = CHART_HEIGHT_PX - 14 - height;
     legend::draw_legend(&mut canvas, CONTENT_LEFT_PX, bottom, &legend);
@@ -128,7 +129,7 @@ fn draw_panels(
     let clients = data.clients.len() as i32 * panels::API_CLIENT_ROW_HEIGHT_PX;
     let app = |shown: usize| if shown > 2 { 44 } else { 52 };
     let note = |left_out: &str| if left_out.is_empty() { 0 } else { 16 };
-    // The height left for the node lanes if these workloads get panels.
+    // Computes the height in pixels that remains for the rows of nodes, given the workloads that get a panel each.
     let room = |(shown, left_out): &(Vec<&ReadyPodSeries>, String)| {
         let apps = shown.len() as i32 * (app(shown.len()) + PANEL_GAP_PX) + note(left_out);
         let gaps = if clients > 0 { 4 * PANEL_GAP_PX } else { 3 * PANEL_GAP_PX };
@@ -143,7 +144,7 @@ fn draw_panels(
     let (app, note) = (app(shown.len()), note(&left_out));
     let rows = node_rows_height(&data.lanes, room);
     let spare = (room - rows).max(0);
-    // Give the height that the node rows do not need to the workload and request panels.
+    // Give half of the unused height to the workloads' panels, and the other half to the panel of lost requests.
     let app = app + spare / 2 / (shown.len() as i32).max(1);
     let losses = losses + spare - spare / 2;
     let mut top = first;
@@ -210,7 +211,7 @@ fn draw_timeline_grid(canvas: &mut Canvas, axis: &TimeAxis, whole_area: PanelAre
     }
     let step = tick_interval(axis.end_secs - axis.start_secs);
     let bottom = whole_area.top + whole_area.height;
-    // From 100 minutes of simulated time on, show hours in every tick label, so that all labels have one format.
+    // Show hours in every tick label if the time axis reaches 100 minutes, so that all labels have the same format.
     let hours = axis.end_secs >= 6000.0;
     let mut at = (axis.start_secs / step).ceil() * step;
     while at <= axis.end_secs {
@@ -282,7 +283,7 @@ fn draw_node_rows(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, data: &
     rows::draw_nodes(canvas, axis, above, &lanes[..singles], &data.versions);
     let pools = group_by_pool(lanes);
     let gap = 12;
-    // A node pool that is not upgraded has no phases to show, and needs only half the height.
+    // A node pool with upgrade phases to show gets twice the height of a pool that is not upgraded.
     let shares = |members: &[&TimelineLane]| if members.iter().any(|lane| !lane.phases.is_empty()) { 2 } else { 1 };
     let all: i32 = pools.iter().map(|(_, members)| shares(members)).sum();
     let each = (area.height - height - gap * pools.len() as i32) / all.max(1);

@@ -68,7 +68,7 @@ fn per_seed_runs_csv(comparison: &Comparison) -> String {
         .rows
         .iter()
         .flat_map(|row| row.runs.iter().zip(1..).map(|(run, seed)| seed_csv_row(&row.name, seed, run)));
-    // The CSV is written to memory, which cannot fail, so the empty default is never used.
+    // `csv_text` writes to memory and cannot fail, so `unwrap_or_default` never returns the empty default.
     csv_text(head, runs).unwrap_or_default()
 }
 

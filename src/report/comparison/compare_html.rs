@@ -98,8 +98,8 @@ fn recommendation_html(comparison: &Comparison) -> String {
     if let Some(row) = comparison.rows.first().filter(|_| comparison.winner.is_some()) {
         headline = format!("Use {}", row.label);
         let table = content::ranking_and_costs_table(comparison);
-        // The recommendation's text already gives the ranking criteria, so its summary tiles show only duration and
-        // cost.
+        // Show only the table's columns from "duration" on as summary tiles. The earlier columns are the ranking
+        // criteria, which the text above the tiles already states.
         let start = table.columns.iter().position(|column| column.short_heading == "duration").unwrap_or_default();
         let tile =
             |it: &content::MetricColumn| format!("<div><dt>{}</dt><dd>{}</dd></div>", it.long_heading, it.cells[0]);

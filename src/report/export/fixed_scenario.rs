@@ -13,8 +13,8 @@ pub fn of_file(original: &str, advice: &Advice) -> String {
     edited_text_if_equivalent(edit_toml_to_match(original, &advice.document), &advice.document)
 }
 
-/// Applies the suggested fixes to an imported scenario, like [`of_file`]. A changed line loses the comment that says
-/// where its value was read.
+/// Applies the suggested fixes to a scenario that was imported from manifests, like [`of_file`]. Each changed line
+/// loses its trailing comment, which named the manifest field that the old value came from.
 pub fn of_import(imported: &Imported, advice: &Advice) -> String {
     let unchanged = imported.scenario.lines().collect_set();
     let line = |line: &str| match line.split_once("  # ").filter(|_| !unchanged.contains(line)) {
@@ -25,7 +25,7 @@ pub fn of_import(imported: &Imported, advice: &Advice) -> String {
     edited_text_if_equivalent(text, &advice.document)
 }
 
-/// The edited text if it is the same scenario as `target`, or else `target` itself.
+/// Returns `edited` if it parses to the same scenario as the TOML text `target`. Otherwise returns `target`.
 fn edited_text_if_equivalent(edited: Option<String>, target: &str) -> String {
     let hash = |text: &str| scenario::parse("fixed", text, &[], None).ok().map(|scenario| scenario.hash);
     edited.filter(|text| hash(text).is_some_and(|own| Some(own) == hash(target))).unwrap_or_else(|| target.to_owned())
@@ -74,8 +74,8 @@ fn sync_toml_item(item: &mut Item, wanted: &Value) {
 fn sync_toml_value(value: &mut Value, wanted: &Value) {
     match (&mut *value, wanted) {
         (Value::InlineTable(table), Value::InlineTable(wanted)) => {
-            // Reformat a one-line inline table after adding or removing a key, because toml_edit stores the space
-            // before `}` with the last value. A multi-line table keeps its layout and comments.
+            // Update the inline table. If it is on one line and gained or lost a key, reformat it, because toml_edit
+            // attaches the space before `}` to the last value. A multi-line table keeps its layout and comments.
             if sync_toml_table(table, wanted) && !table.to_string().trim().trim_end_matches(|c| c != '}').contains('\n')
             {
                 table.fmt();

@@ -8,7 +8,8 @@ use crate::import::{InputFiles, Options, Workload, import};
 use crate::prove::advise::{Advice, AdvisedChange};
 use crate::prove::patch::Patch;
 
-/// The files of the component, by name, for a cluster of this version.
+/// Renders the suggested fixes as a kustomize component for Kubernetes `version`. Returns each file's name and
+/// contents.
 ///
 /// Prefer [`Patch`], which reads the manifests and can be verified. A [`Workload`] does not show autoscalers, Services
 /// or the layout of a custom resource, so their changes are only listed in the component's comments.
@@ -17,8 +18,8 @@ pub fn files(advice: &Advice, workloads: &[Workload], version: Version) -> Vec<(
     let items = built_in().flat_map(placeholder_manifests).collect_vec();
     let list = json!({ "apiVersion": "v1", "kind": "List", "items": items });
     let files = InputFiles::of_text("workloads.json", &list.to_string()).unwrap_or_default();
-    // The import names workloads by their order, so a re-imported workload may get a different name than it has in
-    // `advice`.
+    // Import the generated manifests to learn each workload's name in the new scenario. Names depend on the order of
+    // the workloads, so they may differ from the names in `advice`.
     let imported = import(&files, &Options::default()).map(|imported| imported.workloads).unwrap_or_default();
     let identity = |it: &Workload| [&it.kind, &it.namespace, &it.name].map(String::clone);
     let new_names = imported.iter().map(|it| (identity(it), it.app.as_str())).collect_map();
@@ -30,8 +31,8 @@ pub fn files(advice: &Advice, workloads: &[Workload], version: Version) -> Vec<(
     Patch::with_renamed_workloads(advice, &files, version, |change| path(change).unwrap_or_default()).files()
 }
 
-/// Reconstructs minimal Kubernetes manifests for an imported workload. They contain a placeholder preStop hook and
-/// PodDisruptionBudget, so that the generated patch deletes the old fields when it sets new ones.
+/// Builds minimal Kubernetes manifests for a workload whose real manifests are unavailable. They include a dummy
+/// preStop hook and PodDisruptionBudget, so that a patch computed from them also deletes the fields that it replaces.
 fn placeholder_manifests(workload: &Workload) -> Vec<Value> {
     let labels = workload.labels.iter().filter(|(key, _)| is_label_stable_across_releases(key));
     let labels = labels.map(|(key, value)| (key.as_str(), value.as_str())).collect_map();

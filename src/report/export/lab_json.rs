@@ -78,7 +78,7 @@ pub fn hint((number, all): (usize, usize), text: &str) -> Json {
     json!({ "hint": number, "of": all, "text": text })
 }
 
-/// The solutions of these labs, each with whether it passed its check.
+/// Returns the reference solutions of labs as JSON. Each input is `((lab number, lab), whether its solution passed)`.
 pub fn answers(tried: &[((usize, &Lab), bool)]) -> Json {
     lab_solutions_json(&LabWithDefects::from_legacy_labs(tried))
 }

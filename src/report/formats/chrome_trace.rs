@@ -48,7 +48,7 @@ fn seconds_to_micros(seconds: f64) -> i64 {
     (seconds * 1e6).round() as i64
 }
 
-/// One track for each node or node group, with one slice for each upgrade phase.
+/// Returns Chrome trace events that show each node or node group as a thread, and each upgrade phase as a span in it.
 fn phase_trace_events(outcome: &Outcome) -> Vec<Json> {
     let mut units: Vec<&str> = Vec::new();
     let mut events = Vec::new();

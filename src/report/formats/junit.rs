@@ -42,8 +42,8 @@ fn render_junit_xml(run_or_proof: RenderedResult<'_>, origin: ResultOrigin<'_>) 
     report.to_string().ok()
 }
 
-/// A failed test case for each finding, a skipped case if the finding is accepted, and a passed case for each safe
-/// workload.
+/// Builds a JUnit test suite. Each finding is a failed test case, or a skipped one if the user accepted it with
+/// `--accept`. Each workload in `safe` is a passed test case.
 fn workload_suite(scenario: &str, findings: &[Finding], safe: &[ObjectName]) -> TestSuite {
     let class = format!("{scenario}.workloads");
     let case = |object: &ObjectName, status| test_case(&class, &object.to_string(), status);
@@ -70,7 +70,8 @@ fn workload_suite(scenario: &str, findings: &[Finding], safe: &[ObjectName]) -> 
 fn junit_cases_for_run(outcome: &Outcome) -> Vec<TestCase> {
     let class = format!("{}.seed-{}", outcome.scenario.name, outcome.seed);
     let mut names = laws::CATALOG.iter().map(laws::BuiltinInvariant::name).collect_vec();
-    // Also add test cases for the failure reasons that are not invariants, such as a simulation limit.
+    // Besides one JUnit test case per built-in invariant, add one for each other cause of failure, such as a simulation
+    // limit.
     names.extend(outcome.reasons.iter().map(|reason| reason.law.as_str()).filter(|law| laws::find(law).is_none()));
     names.dedup();
     let case = |name: &str| {

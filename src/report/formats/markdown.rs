@@ -80,7 +80,7 @@ fn run_summary_markdown_lines(outcome: &Outcome) -> Vec<String> {
     lines
 }
 
-/// The findings as a Markdown table, followed by an empty line.
+/// Renders `findings` as the lines of a Markdown table, followed by an empty line.
 fn findings_table(findings: &[Finding], tally: Option<String>) -> Vec<String> {
     if findings.is_empty() {
         return Vec::new();
@@ -184,7 +184,7 @@ pub(in crate::report) fn escape_md(text: &str) -> String {
                 safe.push('\\');
                 safe.push(c);
             }
-            // A zero-width space prevents a GitHub mention.
+            // Put a zero-width space after `@`, so that GitHub does not treat `@name` as a mention of a user.
             '@' => safe.push_str("@\u{200b}"),
             _ => safe.push(c),
         }

@@ -22,13 +22,13 @@ pub use self::{RenderedResult as Found, ResultOrigin as Origin};
 /// The result to render: a single simulation run, or a proof (a search over seeds and faults).
 #[derive(Clone, Copy, Debug)]
 pub enum RenderedResult<'a> {
-    /// A run, with its trace if one was recorded.
+    /// The outcome of one simulation run, and its event trace if one was recorded.
     Run(&'a Outcome, Option<&'a Trace>),
     /// The result of `rollproof prove`.
     Proof(&'a Proof),
 }
 
-/// The input and the command that produced a result.
+/// The scenario file and the rollproof command line that produced a result.
 #[derive(Clone, Copy, Debug)]
 pub struct ResultOrigin<'a> {
     /// The path of the scenario file, as the user gave it.

@@ -109,8 +109,8 @@ fn render_sarif(run_or_proof: RenderedResult<'_>, origin: ResultOrigin<'_>) -> O
 fn sarif_results(run_or_proof: RenderedResult<'_>) -> Vec<SarifResult<'_>> {
     match run_or_proof {
         RenderedResult::Run(outcome, _) => {
-            // Violations are already reported as findings. Fall back to `reasons` for a run without unaccepted
-            // findings, such as an undecided run or one from `sim::run`.
+            // Report the run's verdict `reasons` only if it has no unaccepted findings, which would describe the same
+            // violations. An undecided run or a run from `sim::run` has none.
             let is_explained = outcome.findings.iter().any(|finding| !finding.accepted);
             let reasons = outcome.reasons.iter().filter(|_| !is_explained);
             let reasons = reasons.map(|reason| SarifResult::from_rule(&reason.law, &reason.message, &reason.cause));
@@ -143,7 +143,7 @@ fn sarif_rule_json(name: &str, about: &str, details: &str) -> Json {
 fn sarif_result_json(entry: &SarifResult<'_>, origin: ResultOrigin<'_>) -> Json {
     let at = |location: &'_ str| {
         let (file, line) = location.rsplit_once(':')?;
-        // Omit the SARIF location for `<stdin>` or a live cluster, which are not files that a viewer can open.
+        // Ignore a file name in angle brackets, such as `<stdin>`, because a SARIF viewer cannot open it.
         Some((path_to_uri_reference(file), line.parse::<u32>().ok()?)).filter(|_| !file.starts_with('<'))
     };
     let (file, line) = entry.location.and_then(at).unwrap_or_else(|| (path_to_uri_reference(origin.path), 1));

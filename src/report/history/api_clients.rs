@@ -80,7 +80,8 @@ pub(crate) fn api_client_series(trace: &Trace) -> Vec<ApiClientSeries> {
         match record.fact {
             Fact::MachineOff { node } => _ = off.insert(node),
             Fact::MachineUp { node } => _ = off.remove(&node),
-            // Ignore connections left open by a powered-off node: no client is waiting on them.
+            // Skip API server connections from a node that is powered off, because no client there is waiting for a
+            // response.
             Fact::ClientServed { client, .. } if api_client_node(client).is_some_and(|node| off.contains(&node)) => {
                 continue;
             }

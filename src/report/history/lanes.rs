@@ -16,13 +16,14 @@ pub(crate) struct TimelineLane {
     pub(crate) label: String,
     /// The part of the cluster that this timeline row belongs to.
     pub(crate) kind: LaneKind,
-    /// The intervals in which the lane's successive instances existed, each with its Kubernetes version.
+    /// The lifetime and Kubernetes version of each node in this timeline row. A replacement node shares the row of the
+    /// node that it replaces.
     pub(crate) instance_lifetimes: Vec<(Interval, Version)>,
     /// The upgrade phases, without overlaps.
     pub(crate) phases: Vec<(Interval, StepPhase)>,
     /// The intervals in which the node was Ready, each with its Kubernetes version.
     pub(crate) ready: Vec<(Interval, Version)>,
-    /// The intervals in which the instance was running, but its node had not registered or was not Ready.
+    /// The intervals in which this row's machine was running, but its node had not registered or was not Ready.
     pub(crate) unready: Vec<Interval>,
 }
 
@@ -142,7 +143,7 @@ fn node_lifetimes(trace: &Trace) -> Vec<(NodeId, Vec<(Interval, Version)>)> {
         } else if let Fact::MachineOff { node } | Fact::NodeDeleted { node } = record.fact {
             all[node.index()].to.get_or_insert(at);
         } else if let Fact::MachineUp { node } = record.fact {
-            // The node was only rebooting, so its lifetime has not ended.
+            // The machine is running again after a reboot, so clear the end time that its shutdown recorded.
             all[node.index()].to = None;
         } else if let Fact::NodeRegistered { node, version } = record.fact {
             all[node.index()].version_changes.push((at, version));

@@ -3,7 +3,8 @@
 use super::series::Interval;
 use crate::base::{Collect, DynSort};
 
-/// The visible parts of the phases, in time order. Where phases overlap, the one that started last hides the others.
+/// Removes the overlaps from upgrade phases, and returns the remaining intervals in time order. Where two phases
+/// overlap, the one that started later is kept.
 pub(crate) fn visible_phases<P: Copy>(phases: &[(Interval, P)]) -> Vec<(Interval, P)> {
     let mut sorted = phases.to_vec();
     sorted.dyn_sort_by(|((a, _), _), ((b, _), _)| a.total_cmp(b));

@@ -17,9 +17,9 @@ pub(crate) type Interval = (f64, f64);
 /// The availability of the Kubernetes API for new requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ApiHealth {
-    /// Every API server in rotation responds.
+    /// Every API server that clients are routed to responds.
     Available,
-    /// Some API servers in rotation do not respond.
+    /// Some of the API servers that clients are routed to do not respond.
     Degraded,
     /// No API server responds.
     Unavailable,
@@ -59,7 +59,8 @@ pub(crate) fn etcd_failure_tolerance(trace: &Trace) -> StepSeries<i64> {
     for record in &trace.records {
         let Fact::QuorumIs { up, voters } = record.fact else { continue };
         if steps.is_empty() && record.at > Time::ZERO {
-            // A run starts in a steady state, so all voting members were up before the first quorum event.
+            // Add a point at time zero with all etcd voting members up, because every run starts with a healthy
+            // cluster.
             steps.push((0.0, margin(voters, voters)));
         }
         push_step(&mut steps, record.at, margin(up, voters));
@@ -85,7 +86,8 @@ pub(crate) fn api_health(trace: &Trace) -> StepSeries<ApiHealth> {
     steps
 }
 
-/// The ready pods of each workload over time. The minimum ignores the time before `since`.
+/// Returns each workload's number of ready pods over time. Each `min_ready` covers only the time from `since` seconds
+/// on.
 pub(crate) fn ready_pod_series(trace: &Trace, since: f64) -> Vec<ReadyPodSeries> {
     let names = &trace.names;
     let mut is_ready = ready_at_start(trace);
@@ -131,7 +133,8 @@ pub(crate) fn ready_at_start(trace: &Trace) -> Vec<bool> {
     first.into_iter().map(|first| first.unwrap_or(true)).collect_vec()
 }
 
-/// The pod and its new readiness, if the trace event changes it. A terminating pod never counts as ready again.
+/// If `fact` reports a pod's readiness or deletion, returns the pod and whether it is now ready. A terminating pod
+/// never counts as ready again.
 fn readiness_change(fact: Fact, deleting: &mut [bool]) -> Option<(PodId, bool)> {
     if let Fact::PodDeleting { pod } | Fact::PodGone { pod } = fact {
         if let Some(deleting) = deleting.get_mut(pod.index()) {
@@ -186,7 +189,8 @@ pub(crate) fn at_risk_intervals(trace: &Trace) -> Vec<(f64, f64)> {
     merged.into_iter().map(|(from, to)| (from.secs_f64(), to.secs_f64())).collect_vec()
 }
 
-/// Appends a step. It replaces a step with the same time, and is skipped if the value is unchanged.
+/// Records that a time series has `value` from time `at` on. Replaces an earlier entry for the same time, and adds
+/// nothing if the value is unchanged.
 fn push_step<T: PartialEq>(steps: &mut StepSeries<T>, at: Time, value: T) {
     let at = at.secs_f64();
     if steps.last().is_some_and(|last| last.0 == at) {

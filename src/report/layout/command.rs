@@ -45,7 +45,7 @@ fn shell_quoted_pieces(word: &str) -> Vec<String> {
         if columns(&piece) + 2 > MAX_WORD_FRAGMENT_WIDTH_COLUMNS {
             pieces.push(shell_quote(&std::mem::take(&mut piece)));
         }
-        // Emit a single quote as its own piece, `\'`, because escaping it inside single quotes takes four columns.
+        // Write a single quote as `\'` outside any quoted string. Inside one it would take four columns (`'\''`).
         if c == '\'' {
             if !piece.is_empty() {
                 pieces.push(shell_quote(&std::mem::take(&mut piece)));

@@ -78,7 +78,7 @@ impl Page {
         }
     }
 
-    /// Appends a line in which `head` is coloured.
+    /// Appends a line that consists of `head` in the colour of `tone`, followed by `rest` without colour.
     pub(crate) fn styled_line(&mut self, tone: Tone, head: &str, rest: &str) {
         let mut parts = wrap_verbatim(&format!("{head}{rest}"), self.columns).into_iter();
         let first = parts.next().unwrap_or_default();

@@ -39,12 +39,14 @@ pub(super) fn upgrade_phase_index(phase: StepPhase) -> usize {
     StepPhase::ALL.iter().position(|one| *one == phase).unwrap_or_default()
 }
 
-/// The index of a cause of request loss in the HTML replay page's list of causes.
+/// The position of `loss` in `LossCause::ALL`. The HTML replay's data identifies causes of lost requests by this
+/// number.
 fn loss_cause_index(loss: LossCause) -> usize {
     LossCause::ALL.iter().position(|one| *one == loss).unwrap_or_default()
 }
 
-/// All cluster state changes in time order. The flags add those of individual pods and of etcd members.
+/// Returns the changes of cluster state that the HTML replay animates, in time order. Changes of individual pods and of
+/// etcd members are included only if `include_pods` and `include_etcd` are set.
 pub(super) fn replay_state_changes(trace: &Trace, include_pods: bool, include_etcd: bool) -> Vec<Json> {
     let mut phases = PhasesInProgress::default();
     let mut crowd = ReadyPodCounts::new(trace);

@@ -85,8 +85,8 @@ struct VerdictReason {
     chain: Vec<CausalChainEvent>,
 }
 
-/// One event of a causal chain, as (time in seconds, description, event index). The index is -1, because the replay
-/// page's script looks it up.
+/// One step in the chain of events that led to a failure: `(time in seconds, description, -1)`. The HTML replay's
+/// script finds the step's index in its event list, for which the -1 is a placeholder.
 pub(super) type CausalChainEvent = (f64, String, i64);
 
 #[derive(Serialize)]
@@ -102,7 +102,8 @@ struct ReplayNode {
     name: String,
     /// The node pool's name. Empty for a control-plane node.
     pool: String,
-    /// The index of the control-plane position that the node fills, or -1 for a worker.
+    /// Which control-plane node this is, counted from 0, or -1 for a worker. A replacement node keeps the old node's
+    /// number.
     master: i64,
     version: String,
     /// Whether the node exists at the start of the run.
@@ -123,7 +124,7 @@ struct ReplayPod {
 struct ReplayWorkload {
     name: String,
     ready: i64,
-    /// The nodes whose kube-proxy rule updates for this workload are in the trace.
+    /// The nodes for which the trace records kube-proxy updating this workload's routing rules.
     proxies: Vec<u32>,
 }
 
@@ -255,8 +256,8 @@ fn replay_nodes(trace: &Trace) -> Vec<ReplayNode> {
     let node = |(node, name): (NodeId, &String)| {
         let master = trace.names.master_of.get(node).copied().flatten();
         let at_end = trace.versions.get(node).copied();
-        // A node that registers again without being launched was upgraded in place, so it started at the oldest
-        // version.
+        // Choose the node's version at the start of the run. A node that registers without having been launched was
+        // upgraded in place, so it started at the oldest version. Any other node keeps one version.
         let version = if registers.contains(&node) && !launched.contains(&node) { from.or(at_end) } else { at_end };
         ReplayNode {
             name: escape_control_chars(name),

@@ -18,7 +18,8 @@ const MAX_REPLAY_PAGE_EVENTS: usize = 20_000;
 /// The most request losses and periods at risk of loss for which the replay page keeps the full causal chain.
 const MAX_CAUSAL_CHAINS: usize = 300;
 
-/// An event's category. If the HTML replay page has too many events to list, it keeps the earlier categories.
+/// The category of an entry in the HTML replay's event list, in order of decreasing priority. If there are too many
+/// entries, the categories with the lowest priority are dropped first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum ReplayEventCategory {
     RequestLoss,
@@ -105,7 +106,7 @@ pub(super) fn is_etcd_event(fact: &Fact) -> bool {
 
 /// The events that the HTML replay page lists, their causal chains, and the number of omitted events.
 pub(super) struct EventList {
-    /// Each event as time, category, description, and the index of its cause or -1.
+    /// One JSON array for each listed event: `[time, category, description, index of the event that caused it or -1]`.
     pub(super) events: Vec<Json>,
     /// Maps an event's index to the indices of all events that led to it.
     pub(super) causal_chains: BTreeMap<usize, Vec<usize>>,
@@ -118,8 +119,8 @@ pub(super) fn event_list(trace: &Trace, include_pods: bool, include_etcd: bool) 
         true => tell::fact(&record.fact, &trace.names),
         false => String::new(),
     };
-    // Store a flag for each trace record instead of its description text: there can be millions of records, and the
-    // replay page lists only thousands.
+    // Note only whether each trace record has a description, without keeping the text. A trace can have millions of
+    // records, and only a few thousand are listed.
     let has_description = trace.records.iter().map(|record| !words(record).is_empty()).collect_vec();
     let chained = causal_chains(trace);
     let wanted = select_records_to_list(trace, &has_description, include_pods, &chained);
@@ -152,7 +153,8 @@ pub(super) fn event_list(trace: &Trace, include_pods: bool, include_etcd: bool) 
     }
 }
 
-/// The causal chains of the first request losses and at-risk periods, by trace record index.
+/// Maps the index of a trace record to the indices of the records that caused it. Covers the first `MAX_CAUSAL_CHAINS`
+/// records that report lost requests or a risk of losing them.
 fn causal_chains(trace: &Trace) -> BTreeMap<usize, Vec<usize>> {
     let of_users = |(_, record): &(usize, &crate::observe::trace::Record)| {
         matches!(record.fact, Fact::RequestsLost { .. } | Fact::Exposed { .. } | Fact::ExposureBegan { .. })
@@ -172,7 +174,8 @@ fn select_records_to_list(
     wanted.retain(|record| has_description[*record]);
     let mut by_kind: BTreeMap<ReplayEventCategory, Vec<usize>> = BTreeMap::new();
     for (place, record) in trace.records.iter().enumerate().filter(|(place, _)| has_description[*place]) {
-        // In a large cluster, connection changes of individual API clients would crowd out more useful events.
+        // A cluster too large to show individual pods also omits API client connections, which would crowd out other
+        // events.
         if !include_pods && matches!(record.fact, Fact::ClientServed { .. }) {
             continue;
         }
@@ -180,7 +183,8 @@ fn select_records_to_list(
     }
     for (kind, records) in by_kind {
         let single = matches!(kind, ReplayEventCategory::Pod | ReplayEventCategory::RoutingRules);
-        // Upgrade steps may fill only half of the remaining entries in the event list, to leave some for node events.
+        // Compute how many more events this category may add. Upgrade steps get only half of the free entries, so that
+        // some remain for node events.
         let room = MAX_REPLAY_PAGE_EVENTS.saturating_sub(wanted.len())
             / if kind == ReplayEventCategory::UpgradeOrRollout { 2 } else { 1 };
         if include_pods || !single {
@@ -213,14 +217,14 @@ fn node_of_trace_event(fact: &Fact) -> Option<NodeId> {
 /// The sentinel index for an event whose cause is not in the event list.
 const NO_CAUSE_EVENT_INDEX: u32 = u32::MAX;
 
-/// For each simulation event, the list index of its last listed trace record, or else that of its nearest ancestor that
-/// has one.
+/// Maps each simulator event to an index in the HTML replay's event list. An event that is not listed gets the index of
+/// its nearest listed cause.
 fn nearest_listed_index_by_event(trace: &Trace, list_index_by_record: &BTreeMap<usize, usize>) -> Vec<u32> {
-    // Map each simulation event to its position in the replay page's list. An event's last trace record wins.
+    // If one simulator event produced several listed trace records, this map keeps the list index of the last.
     let own = list_index_by_record.iter().map(|(record, place)| (trace.records[*record].event, *place)).collect_map();
     let mut nearest = vec![NO_CAUSE_EVENT_INDEX; trace.parents.len()];
     let mut own = own.into_iter().peekable();
-    // An event has a higher number than the event that scheduled it, so its parent is already resolved.
+    // Visit the simulator events in order of their ids. An event's cause has a lower id, so it is already resolved.
     for event in 0..nearest.len() {
         nearest[event] = match own.next_if(|(listed, _)| *listed == event as u64) {
             Some((_, place)) => place as u32,
@@ -230,7 +234,8 @@ fn nearest_listed_index_by_event(trace: &Trace, list_index_by_record: &BTreeMap<
     nearest
 }
 
-/// The list index of an event's nearest listed cause, or `NO_CAUSE_EVENT_INDEX`.
+/// Returns the index in the HTML replay's event list of the nearest listed event that led to `event`, or
+/// `NO_CAUSE_EVENT_INDEX` if there is none.
 fn cause_index_in_event_list(event: u64, nearest: &[u32], trace: &Trace) -> u32 {
     trace.parent(event).and_then(|parent| nearest.get(parent as usize).copied()).unwrap_or(NO_CAUSE_EVENT_INDEX)
 }

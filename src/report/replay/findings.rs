@@ -51,7 +51,8 @@ pub(super) fn finding_row(finding: &Finding) -> FindingRow {
         seconds: finding.seconds,
         at: finding.at_s,
         after_unblocking: finding.after_unblocking,
-        // A finding without a time comes from another run, so this run's replay cannot show its causal chain.
+        // Omit the chain of causes if the finding has no time, which means that it comes from a different simulation
+        // run.
         chain: finding.at_s.map(|at| parse_causal_chain(&finding.chain, at)).unwrap_or_default(),
     }
 }

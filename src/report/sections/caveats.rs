@@ -9,7 +9,7 @@ use crate::sim::caveats::{Assumption, Caveats, Coverage};
 use crate::sim::outcome::Verdict;
 
 const MAX_LISTED_PRE_EXISTING_PROBLEMS: usize = 5;
-/// The maximum number of ids of unsimulated input (gaps) that are printed when that input does not affect the verdict.
+/// A report's note about manifest fields that are not simulated lists at most this many of their ids.
 const MAX_LISTED_UNSIMULATED_INPUT_IDS: usize = 5;
 
 /// The next step after a verdict that is undecided because of unsimulated input or assumed values.
@@ -76,8 +76,8 @@ pub(crate) fn labeled_caveat_paragraphs(caveats: &Caveats, verdict: Verdict) -> 
     open.chain(accepted).chain(assumed).chain(notes).collect_vec()
 }
 
-/// One line each on the assumed values that do not change the verdict, the number of workloads with clients, and the
-/// unsimulated input that does not decide the verdict.
+/// Returns one-line notes on the limitations that did not affect the verdict: values that the importer assumed,
+/// workloads without clients, and manifest fields that are not simulated.
 fn non_decisive_caveat_notes(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
     let mut notes = Vec::new();
     let quiet = caveats.assumptions.iter().filter(|assumption| assumption.consequence.is_none());
@@ -96,8 +96,8 @@ fn non_decisive_caveat_notes(caveats: &Caveats, verdict: Verdict) -> Vec<String>
         Coverage { workloads: 1.., with_clients: 0 } => {
             notes.push("no requests are judged, because no workload has clients".to_owned());
         }
-        // Print this note only if the import assumed some values. The author of a handwritten scenario already knows
-        // which workloads have clients.
+        // Say how many workloads have clients only for scenarios imported from manifests, which have assumed values.
+        // Someone who wrote the scenario by hand already knows.
         Coverage { workloads, with_clients } if with_clients < workloads && !caveats.assumptions.is_empty() => {
             notes.push(format!(
                 "requests are judged for {with_clients} of {workloads} workloads; the rest have no clients"

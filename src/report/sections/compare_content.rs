@@ -23,11 +23,11 @@ pub(crate) const UNDECIDED_VERDICT_WARNING: &str =
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum VariantStatus {
     Winner,
-    /// The variant meets the objectives and completes the upgrade on every seed.
+    /// The compared scenario meets its objectives and completes the upgrade on every seed.
     Safe,
     /// No run of the variant failed, but some run was undecided or did not complete, or a scheduled fault did not fire.
     Inconclusive,
-    /// The variant violates an objective on some seed, or suffers avoidable harm under one fault.
+    /// The compared scenario violates an objective on some seed, or one injected fault does avoidable harm to it.
     Unsafe,
 }
 
@@ -124,7 +124,8 @@ pub(crate) fn median_duration_text(row: &VariantResult) -> String {
     }
 }
 
-/// Formats a variant's total of a quantity that grows with time. Appends `+` (at least) if some run never ended.
+/// Formats a total that accumulates during a run, such as node-hours, with two decimals. Appends `+` (at least) if one
+/// of the runs in `row` stopped before its upgrade ended.
 pub(crate) fn format_amount_or_lower_bound(row: &VariantResult, amount: f64) -> String {
     format!("{amount:.2}{}", if row.endings.keys().all(|ending| ending.is_final()) { "" } else { "+" })
 }

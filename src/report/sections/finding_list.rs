@@ -1,4 +1,5 @@
-//! The findings of a run or of advice for a terminal, worst first. Many findings with one cause and fix form one entry.
+//! Prints the problems (findings) that `run` or `advise` found to a terminal, worst first. In a long list, findings
+//! with the same cause and fix share one entry.
 
 use std::collections::BTreeMap;
 
@@ -9,13 +10,11 @@ use crate::report::safe::{columns, escaped};
 use crate::sim::Outcome;
 use crate::sim::findings::{Finding, Severity};
 
-/// The maximum number of findings for which each gets its own entry, filling about one screen. More are grouped by
-/// cause.
+/// A terminal report with more findings than this (about one screen) groups them by their cause.
 const MAX_FINDINGS_WITHOUT_GROUPING: usize = 6;
-/// The maximum number of findings for which a terminal report lists every finding.
+/// A terminal report with more findings than this lists only the first few for each cause.
 const MAX_FINDINGS_LISTED_IN_FULL: usize = 60;
-/// The maximum number of findings that are listed under one shared cause if the total exceeds
-/// `MAX_FINDINGS_LISTED_IN_FULL`.
+/// How many findings a terminal report lists for each cause when there are more than `MAX_FINDINGS_LISTED_IN_FULL`.
 const MAX_FINDINGS_LISTED_PER_CAUSE: usize = 5;
 const FINDING_DETAIL_INDENT: &str = "        ";
 
@@ -105,7 +104,8 @@ fn print_finding(page: &mut Page, finding: &Finding, listing: FindingListOptions
     page.paragraph(FINDING_DETAIL_INDENT, &fix_text(&[finding]));
 }
 
-/// Formats the findings' shared fix as `Fix: ...`, with the `--accept` option if the fix recommends accepting them.
+/// Formats the fix that `findings` share as `Fix: ...`. If the fix is to accept the problem, adds the `--accept ID`
+/// option that does so.
 fn fix_text(findings: &[&Finding]) -> String {
     let accept = match findings {
         [first, ..] if !first.suggests_accepting() => String::new(),

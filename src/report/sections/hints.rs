@@ -4,7 +4,7 @@ use super::{caveats, reasons};
 use crate::sim::Outcome;
 use crate::sim::outcome::{LIMIT, Verdict};
 
-/// The next steps, the most helpful first. Never empty.
+/// Suggests what the user should do after a simulation run, most helpful first. Returns at least one suggestion.
 pub(crate) fn suggested_next_steps(outcome: &Outcome) -> Vec<String> {
     if !outcome.next.is_empty() {
         return outcome.next.clone();

@@ -1,4 +1,5 @@
-//! The sections from which the reports are assembled.
+//! Report sections, such as findings, lost requests and node versions, that the terminal and file reports are built
+//! from.
 
 pub(super) mod caveats;
 pub(super) mod compare_content;

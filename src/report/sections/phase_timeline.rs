@@ -43,7 +43,7 @@ pub(crate) fn phase_with_meaning(phase: &str) -> String {
     format!("{phase} ({meaning})")
 }
 
-/// The columns available for a bar on a page that is `columns` wide.
+/// The width in characters of the bars in the text timeline of upgrade phases, for a page that is `columns` wide.
 pub(crate) const fn phase_bar_columns(columns: usize) -> usize {
     columns.saturating_sub(LINE_WIDTH_WITHOUT_BAR_COLUMNS)
 }
@@ -76,8 +76,8 @@ impl PhaseBar<'_> {
         )
     }
 
-    /// Draws the bar. Each cell shows the phase that takes most of its time, so a very short phase is visible unless a
-    /// longer one shares its cell.
+    /// Formats the time from `from` to `to` as up to `columns` letters. Each letter stands for the upgrade phase that
+    /// fills most of its time slice.
     fn format_bar(&self, from: f64, to: f64, columns: usize) -> String {
         let step = ((to - from) / columns as f64).max(1e-9);
         let mut bar: String =
@@ -91,7 +91,8 @@ impl PhaseBar<'_> {
         let mut best = ('·', 0.0);
         for &(phase, from, to) in &self.phases {
             let shared = to.min(start + step) - from.max(start);
-            // Give a zero-length phase a tiny weight in the bar cell that contains it, so that it can still be shown.
+            // A phase of zero duration in this time slice counts as a tiny overlap, so that it is shown if no other
+            // phase is.
             let instant = from == to && (start..start + step).contains(&from);
             let shared = if instant { step * 1e-6 } else { shared };
             if shared > best.1 {
@@ -123,7 +124,7 @@ pub(crate) fn phase_bars(steps: &[Step], end: f64) -> Vec<PhaseBar<'_>> {
         let phases = unit.phases.iter().map(|&(phase, from, to)| ((from, to), phase)).collect_vec();
         unit.phases = visible_phases(&phases).into_iter().map(|((from, to), phase)| (phase, from, to)).collect_vec();
     }
-    // Omit bars of zero length, such as a node pool's health check that passed immediately.
+    // Omit the bars of finished steps that took no time, such as a node pool's health check that passed immediately.
     units.retain(|unit| unit.is_unfinished || unit.end() > unit.start());
     units
 }

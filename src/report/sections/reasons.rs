@@ -11,14 +11,14 @@ const CAUSAL_CHAIN_HEAD_EVENT_COUNT: usize = 3;
 /// The number of events printed from the end of a causal chain that is too long to print in full.
 const CAUSAL_CHAIN_TAIL_EVENT_COUNT: usize = 5;
 
-/// The reasons for a run's verdict that the simulation found. Omits the trailing reasons about unsimulated input and
-/// assumed values, which reports show under the verdict.
+/// Returns the reasons for a run's verdict, without those that only report unsimulated input or assumed values. Those
+/// come last in `outcome.reasons`, and reports show them separately.
 pub(crate) fn reasons_excluding_caveats(outcome: &Outcome) -> &[Reason] {
     &outcome.reasons[..outcome.reasons.partition_point(|reason| !reason.is_caveat())]
 }
 
-/// Prints the causal chain of the worst finding that has one. An outcome of `sim::run` has no findings, so the chain of
-/// a violation is printed instead.
+/// Prints the chain of events that led to the run's worst problem. Uses the first unaccepted finding that has a chain,
+/// or the first invariant violation if the run has no findings (as with `sim::run`).
 pub(crate) fn print_causal_chain(page: &mut Page, outcome: &Outcome) {
     let findings = outcome.findings.iter().filter(|finding| !finding.accepted).map(|finding| {
         let run = if finding.after_unblocking { ", once nothing blocks the drains" } else { "" };
@@ -40,7 +40,7 @@ pub(crate) fn print_causal_chain(page: &mut Page, outcome: &Outcome) {
     }
 }
 
-/// Prints the violated invariants and the limits that were reached.
+/// Prints the invariants that a run violated, and any simulation limit that stopped it.
 pub(crate) fn print_violations(page: &mut Page, outcome: &Outcome) {
     let reasons = reasons_excluding_caveats(outcome);
     if !reasons.is_empty() {

@@ -9,7 +9,8 @@ use crate::report::figures::{counted, format_count, format_duration, listed};
 use crate::report::layout::page::{Page, Tone};
 use crate::sim::outcome::Verdict;
 
-/// The most flaws (avoidable harm from faults) that are described in full. The other flaws get one line each.
+/// How many upgrade plan flaws (ways in which a fault does avoidable harm) a report describes in full. The rest get one
+/// line each.
 const MAX_FLAWS_DESCRIBED_IN_FULL: usize = 4;
 /// The most entries in each of the lists of avoidable harm (flaws) and unavoidable harm (residual risks).
 const MAX_LISTED_RISKS: usize = 12;
@@ -136,7 +137,7 @@ fn fix_text(fix: &FlawFix) -> String {
     format!("{} ({})", fix.description, if fix.tested { "tested" } else { "not confirmed" })
 }
 
-/// Describes the harm in the risk's worst run, and the harm of the same faults without an upgrade.
+/// Describes the harm in the worst simulation run recorded in `risk`, compared with the same faults without an upgrade.
 pub(crate) fn describe_worst_run_impact(risk: &Risk) -> String {
     let worst = &risk.worst;
     let subject = worst.workload.as_deref().unwrap_or("the cluster");
@@ -158,7 +159,8 @@ pub(crate) fn describe_worst_run_impact(risk: &Risk) -> String {
     }
 }
 
-/// Describes for how long the upgrade is vulnerable to this risk, and the chance per upgrade, if those were measured.
+/// Describes for how many seconds of the upgrade a fault would cause the harm in `risk`, and the chance that this
+/// happens in one upgrade. `None` if these were not measured.
 pub(crate) fn vulnerable_time_window_text(risk: &Risk) -> Option<String> {
     let TriggeringFault { kind, window, .. } = risk.by_fault.first()?;
     let window = window.as_ref()?;
@@ -208,8 +210,8 @@ pub(crate) fn describe_fault_rate(rate: FailureRate) -> String {
     }
 }
 
-/// A note that defines the reported times in which the upgrade is vulnerable to a fault, and gives the assumed fault
-/// rate. `None` if no probability of harm was measured.
+/// Returns a footnote that defines the report's term "window" and states the fault rate that its probabilities assume.
+/// `None` if the proof has no probabilities.
 pub(crate) fn failure_rate_note(proof: &Proof) -> Option<String> {
     proof.risks.flaw_total.or(proof.risks.residual_total)?;
     Some(format!(

@@ -14,7 +14,8 @@ use crate::world::messages::fact::Fact;
 const MAX_LISTED_NODE_GROUPS: usize = 8;
 const CONTROL_PLANE_LABEL: &str = "control plane";
 
-/// The nodes of a group that registered with one version, and the times of the first and last registration, in seconds.
+/// The nodes of one node pool, or of the control plane, that registered with the API server at one Kubernetes version,
+/// and when the first and the last of them did.
 #[derive(Clone, Debug, PartialEq)]
 struct NodeRegistrations {
     first_at_secs: f64,
@@ -99,7 +100,8 @@ pub(crate) fn print_versions_section(page: &mut Page, trace: &Trace) {
             let behind = older.filter(|(node, _)| node_group_name(trace, **node) == Some(name.as_str())).count();
             version_progress_text(*version, arrivals, behind)
         };
-        // A node that registers again with the old version has not been upgraded, so leave that version out.
+        // Describe only the versions newer than the starting version, because a node that rejoins at the old version
+        // was not upgraded.
         let steps = arrivals.iter().filter(|(version, _)| **version > from).map(told).collect_vec();
         let steps = if steps.is_empty() { format!("no node reached {to}") } else { steps.join("; ") };
         page.paragraph(&format!("  {}  ", padded(name, 14)), &steps);
@@ -129,8 +131,8 @@ mod tests {
         let stopped_at = |seconds: f64| {
             let mut trace = fixtures::small_trace();
             trace.records.retain(|record| record.at.secs_f64() < seconds);
-            // Drop the names of replacement nodes that were never launched, because a real run's trace would not have
-            // them.
+            // Count the machines launched in the shortened trace, so that the names of nodes launched later can be
+            // removed too.
             let launched = trace.records.iter().filter(|record| matches!(record.fact, Fact::MachineLaunched { .. }));
             let nodes = 6 + launched.count();
             trace.names.nodes = trace.names.nodes.iter().take(nodes).cloned().collect();

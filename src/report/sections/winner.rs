@@ -115,7 +115,7 @@ fn seeds_phrase(matching_seeds: u64, total_seeds: u64) -> String {
     }
 }
 
-/// Describes a variant's results as a phrase that follows its name, such as `meets the objectives ...`.
+/// Describes one compared scenario's results as a phrase to follow its name, such as `meets the objectives ...`.
 fn variant_result_phrase(row: &VariantResult, seeds: u64) -> String {
     let objectives = match row.refuted {
         0 => format!("meets the objectives {}", seeds_phrase(row.holds, seeds)),
@@ -149,7 +149,7 @@ pub(crate) fn most_frequent_failure(row: &VariantResult) -> Option<RunEnding> {
     failures.max_by_key(|(_, seeds)| **seeds).map(|(ending, _)| *ending)
 }
 
-/// Says why a variant ranks behind the top-ranked variant, as a phrase that follows its name.
+/// Explains why the scenario in `row` ranks below the best one in a comparison, as a phrase to follow its name.
 fn why_ranked_lower(row: &VariantResult, lead: &Difference, seeds: u64) -> Option<String> {
     match lead.figure {
         ComparedMetric::Refuted if row.refuted > 0 => {
@@ -179,10 +179,11 @@ fn flaw_count_and_chance(flaw_count: usize, chance: Chance) -> String {
     format!("{}, with a chance per upgrade of {chance}", counted(flaw_count as u64, "flaw"))
 }
 
-/// A note that names the safe variant with the fewest extra node-hours, if the winner needs noticeably more.
+/// Returns a note that names the safe scenario with the fewest extra node-hours in a comparison, if the top-ranked
+/// scenario, `first`, needs noticeably more.
 fn cheaper_variant_note(comparison: &Comparison, first: &VariantResult) -> Option<String> {
-    /// A variant is mentioned if it needs less than this fraction of the winner's node-hours. The threshold is an
-    /// estimate.
+    /// A scenario counts as cheaper if it needs less than this fraction of the top-ranked scenario's extra node-hours.
+    /// The threshold is an estimate.
     const CHEAPER_VARIANT_MAX_COST_RATIO: f64 = 0.9;
     let is_safe = |row: &&VariantResult| {
         row.passes_on_every_seed()
@@ -205,7 +206,8 @@ fn cheaper_variant_note(comparison: &Comparison, first: &VariantResult) -> Optio
     })
 }
 
-/// A note that names the best safe variant whose etcd tolerates more failures than that of the top-ranked variant.
+/// Returns a note that names the best-ranked safe scenario in a comparison that keeps a higher etcd failure tolerance
+/// than the top-ranked scenario, `first`.
 fn higher_etcd_tolerance_note(comparison: &Comparison, first: &VariantResult) -> Option<String> {
     let own = first.quorum_margin?;
     let is_safe =
@@ -247,7 +249,8 @@ fn describe_insignificant_lead(difference: &Difference) -> String {
     }
 }
 
-/// Describes a significant difference as a phrase about the second variant, such as `is slower by 2m10s`.
+/// Describes a statistically significant difference between two compared scenarios, as a phrase about the second one,
+/// such as `is slower by 2m10s`.
 fn describe_significant_difference(difference: &Difference) -> Option<String> {
     let (low, high) = difference.interval?;
     let (least, most) = (low.abs().min(high.abs()), low.abs().max(high.abs()));

@@ -1,4 +1,5 @@
-//! Terminal report of `advise`: the verdict with the changes, the changes by workload, and the remaining problems.
+//! The terminal report of `rollproof advise`: the suggested changes for each workload, the verdict with them applied,
+//! and the problems that remain.
 
 use super::text::Style;
 use crate::base::Collect;
@@ -122,7 +123,7 @@ fn print_graceful_shutdown_advice(page: &mut Page, workloads: &[ObjectName]) {
     );
 }
 
-/// The path of a changed key without its `app.NAME.` prefix, or the full path if the key is not in a workload's table.
+/// Returns the scenario key that a suggested change sets, without its `app.NAME.` prefix if it has one.
 fn key_without_workload_prefix(change: &AdvisedChange) -> &str {
     let within = change.path.strip_prefix("app.").and_then(|rest| rest.strip_prefix(&change.of)?.strip_prefix('.'));
     within.unwrap_or(&change.path)

@@ -72,7 +72,7 @@ fn print_progress_per_student(rows: &[StudentProgressRow], page: &mut Page) {
     let header = format!("{}{headings}  passed", padded("student", STUDENT_NAME_WIDTH_COLUMNS));
     page.styled_line(Tone::Heading, &header, "");
     for (student, own) in students {
-        // If a student started the same lab twice, the better result counts.
+        // Find the student's best result for a lab, because a student may have several directories for the same lab.
         let best = |lab: &LabColumn<'_>| {
             let attempts = own
                 .iter()

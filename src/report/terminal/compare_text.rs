@@ -32,7 +32,8 @@ pub fn within(found: &Comparison, columns: usize, color: bool) -> String {
     ];
     let figures = tables.iter().map(|table| column_widths(table).iter().sum::<usize>()).max().unwrap_or_default();
     let mut names = found.rows.iter().map(|row| safe::escaped(&row.label).into_owned()).collect_vec();
-    // Names are never truncated: if a name does not fit beside the metrics, the tables refer to a numbered list.
+    // If a scenario's name is too long to fit beside the metrics, list the names separately and label the table rows
+    // `#1`, `#2` and so on, instead of truncating.
     if names.iter().any(|name| SPACES_BETWEEN_COLUMNS + safe::columns(name) + figures > columns) {
         names = (1..=names.len()).map(|rank| format!("#{rank}")).collect_vec();
         print_ranking(&mut page, found, &names);

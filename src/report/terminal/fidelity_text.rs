@@ -132,15 +132,15 @@ const fn verdict_label(verdict: MetricVerdict) -> &'static str {
     }
 }
 
-/// Formats the measured values that were compared (all values if none was): as a list, or as a range if that is too
-/// wide.
+/// Formats a metric's real-cluster measurements as a list, or as a range if the list is too wide. Shows only those that
+/// were compared with the simulation, or all of them if none was.
 fn format_measured_values(row: &MetricResult) -> String {
     let judged = row.measured.iter().zip(&row.judged).filter(|(_, judged)| **judged).map(|(value, _)| *value);
     let mut values = judged.collect_vec();
     if values.is_empty() {
         values.clone_from(&row.measured);
     }
-    // `None` means that the measured event never occurred. Sort it last, as the test against the simulation does.
+    // Sort `None` (the measured event never occurred) as infinity, as the comparison with the simulation does.
     values.dyn_sort_by(|one, other| one.unwrap_or(f64::INFINITY).total_cmp(&other.unwrap_or(f64::INFINITY)));
     let each = values.iter().map(|value| format_metric_value(*value, row.unit)).collect_vec();
     let list = each.join(" ");

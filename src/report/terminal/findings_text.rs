@@ -14,7 +14,8 @@ pub struct SharedFinding<'a> {
     other_workloads: Vec<&'a str>,
 }
 
-/// Groups findings of the same rule whose messages differ only in the first quoted name.
+/// Groups the findings that one static rule reports for several workloads. Their messages must be equal apart from the
+/// workload's name, which is the first text in backquotes.
 pub fn group_similar(findings: &[StaticFinding]) -> Vec<SharedFinding<'_>> {
     let mut all: Vec<SharedFinding<'_>> = Vec::new();
     for finding in findings {

@@ -141,7 +141,8 @@ fn print_passed_lab(lab: &LabDefinition, dir: &Path, page: &mut Page) {
     page.line(&format!("    {}", shell_quoted_line(&words)));
 }
 
-/// The solutions of these labs with their explanations, each with whether it passed its check.
+/// Renders the reference solutions of labs with their explanations. Each input is `((lab number, lab), whether its
+/// solution passed)`.
 pub fn answers(tried: &[((usize, &Lab), bool)], look: impl Into<TerminalStyle>) -> String {
     render_lab_solutions(&LabWithDefects::from_legacy_labs(tried), look.into())
 }
@@ -155,8 +156,8 @@ pub(crate) fn render_lab_solutions(labs: &[LabWithDefects], look: TerminalStyle)
         }
         page.styled_line(Tone::Heading, &format!("Lab {}: {}", lab.id(), lab.title), "");
         for (file, solved) in &lab.solution_files {
-            // Show a runbook in full instead of as a diff, because a diff of moved lines hides the order of the
-            // commands.
+            // Show a solution file as a diff from the starting file. Show a runbook in full, because a diff of moved
+            // lines hides the order of its commands.
             let lines = match lab.starting_files.get(file).filter(|_| file != RUNBOOK_FILE) {
                 Some(start) => changes(start, solved),
                 None => solved.lines().map(str::to_owned).collect_vec(),

@@ -1,4 +1,5 @@
-//! The PATCH section of `advise`: what the patch contains, its verdict, what is left to do, and how to apply it.
+//! The PATCH section of the `rollproof advise` report. It describes the generated patch for the user's manifests: its
+//! contents, the verdict with it applied, the changes left to make by hand, and how to apply it.
 
 use serde::Serialize;
 
@@ -19,8 +20,8 @@ pub use self::{PatchProcedure as Procedure, WrittenPatch as Delivery};
 const MAX_LISTED_OBJECT_NAMES: usize = 4;
 const MAX_LISTED_MANUAL_CHANGES: usize = 20;
 
-/// A manifest patch, its verdicts, and the folder it was written to. Serialized as the `patch` object of the JSON
-/// result.
+/// A patch for the user's manifests, with the folder it was written to and the results of simulating it. Serialized as
+/// the `patch` object in the JSON output of `rollproof advise`.
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct WrittenPatch<'p> {
@@ -40,7 +41,7 @@ pub struct WrittenPatch<'p> {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct PatchProcedure {
-    /// What the commands achieve. The wording may change between releases.
+    /// A sentence that tells the user what running `commands` achieves. The wording may change between releases.
     pub purpose: String,
     /// The commands to run in one shell, each as its words.
     pub commands: Vec<Vec<String>>,
@@ -60,8 +61,9 @@ impl<'p> WrittenPatch<'p> {
     }
 }
 
-/// A warning line for the top of the report if the written patch alone gives another verdict than `complete`, the
-/// verdict with the manual changes too. Empty otherwise.
+/// Returns a warning line if the patch alone is not enough: some changes must be made by hand, and without them the
+/// verdict differs from `complete`, the verdict with all changes. Otherwise, or if the patch was not written, returns
+/// an empty string.
 pub fn headline(delivery: &WrittenPatch<'_>, complete: Verdict, look: TerminalStyle) -> String {
     let verdict = delivery.verified.map_or(complete, |verified| verified.patch_only.verdict);
     if delivery.folder.is_none() || delivery.patch.manual.is_empty() || verdict == complete {

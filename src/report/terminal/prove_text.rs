@@ -89,8 +89,8 @@ fn proof_next_steps(proof: &Proof) -> Vec<String> {
 fn print_verdict(page: &mut Page, proof: &Proof) {
     let (tone, label) = verdict_tone_and_label(proof.verdict);
     page.styled_line(tone, &format!("{label}: "), &format!("{}, {}", proof.scenario.name, proof.strategy));
-    // Print the summary sentence if the verdict is undecided or there are no results by fault count. In other cases
-    // those results and the list of avoidable harm from faults explain the verdict.
+    // Print the proof's one-sentence summary only if it is undecided or has no results per number of faults (`levels`).
+    // Otherwise the sections below explain the verdict.
     if proof.verdict == Verdict::Undecided || proof.levels.is_empty() {
         page.paragraph("  ", &proof.finding);
     }
@@ -189,8 +189,7 @@ fn proof_stage_summary(stage: &ProofStage, proof: &Proof) -> String {
             let decided = match stage.decision {
                 Some("below") => format!("the failure rate is below {}", proof.scope.bound),
                 Some(_) => format!("the failure rate is above {}", proof.scope.bound),
-                // One failing run is enough to refute the plan, so a failure rate is estimated only with
-                // `--faults-per-hour`.
+                // Without `--faults-per-hour`, the first failing run ends the search, so no failure rate was estimated.
                 None if tally.refuted > 0 => {
                     "the upgrade plan is refuted; its failure rate was not estimated".to_owned()
                 }
@@ -262,7 +261,8 @@ fn shortcut_validation_summary(proof: &Proof) -> String {
     told + if missed { "; --all may find more failures" } else { "" }
 }
 
-/// Summarizes the search over pairs of faults, which covered `first_fault_count` choices of the first fault.
+/// Summarizes the search stage that injects two faults per run. `first_fault_count` is the number of different
+/// injections that were tried as the earlier of the two.
 fn fault_pairs_summary(stage: &ProofStage, proof: &Proof, first_fault_count: u64, refuted: &str) -> String {
     let tally = &stage.tally;
     let before = format_count(stage.placements_before.unwrap_or_default());
@@ -315,7 +315,7 @@ fn print_objectives(page: &mut Page, proof: &Proof) {
     }
 }
 
-/// Prints the time at risk that each fault causes without an upgrade and during the upgrade.
+/// Prints a table of how long each fault puts requests at risk of being dropped, without an upgrade and during one.
 fn print_control_runs(page: &mut Page, proof: &Proof) {
     if proof.quiet_day.is_empty() {
         return;

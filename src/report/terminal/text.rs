@@ -27,7 +27,8 @@ pub struct Style {
     pub command: Vec<String>,
 }
 
-/// The number of nodes or node groups shown in the text timeline. Up to twice as many are shown if they are unfinished.
+/// The text timeline shows the first this many nodes or node groups. Of the next this many, it shows those whose
+/// upgrade is unfinished.
 const MAX_TIMELINE_ROWS: usize = 12;
 /// The maximum number of lines of the upgrade tool's output that are printed.
 const MAX_UPGRADE_TOOL_OUTPUT_LINES: usize = 3;
@@ -39,7 +40,7 @@ const MAX_LISTED_WORKLOADS: usize = 5;
 pub enum ReportDestination {
     /// The report is printed to a terminal with this many columns.
     Window(usize),
-    /// The report is written to a file in the same folder as the scenario file.
+    /// The report is saved as a file next to a copy of the scenario, so its commands use relative paths.
     File,
 }
 
@@ -120,7 +121,8 @@ fn print_findings(page: &mut Page, outcome: &Outcome, read: ReportDestination) {
     }
 }
 
-/// Prints what the verdict depends on: defaults, injected faults, unsimulated input and assumed values.
+/// Prints the conditions behind a run's verdict: cloud provider defaults, injected faults, input that is not simulated,
+/// and values that the importer assumed.
 fn print_run_caveats(page: &mut Page, outcome: &Outcome) {
     if !outcome.presets.is_empty() {
         let presets = outcome.presets.join(", ");
@@ -143,7 +145,7 @@ fn print_upgrade(page: &mut Page, outcome: &Outcome) {
         UpgradeResult::Horizon => format!("still running after {time}, when the simulation limit was reached"),
     };
     page.heading("UPGRADE", &sum);
-    // If the run has violations, what blocked the upgrade is printed with the violations instead.
+    // Print what blocked the upgrade here only if no check failed. Otherwise `print_violations` prints it.
     if let Some(blocker) = upgrade.blocker.as_ref().filter(|_| outcome.reasons.is_empty()) {
         page.paragraph("  blocked by: ", blocker);
     }

@@ -67,7 +67,7 @@ pub(crate) fn run_shell_command(
         scenario_args: source::input_and_override_args(&without_runbook),
         is_json: args.output == OutputFormat::Json,
     };
-    // Read the scenario with the runbook strategy in place, so that `--set` can change that strategy's settings.
+    // Select the `runbook` strategy before loading the scenario, so that `--set` can change that strategy's settings.
     let mut plan = ScenarioArgs { strategy: Some(RUNBOOK_STRATEGY.entry.name.to_owned()), ..without_runbook };
     plan.overrides.push(format!("strategy.{RUNBOOK_COMMANDS_SETTING_KEY}=''"));
     let cluster = source::load_scenario(&plan, terminal)?;
@@ -137,7 +137,8 @@ impl Shell<'_> {
                 SessionError::Invalid(refused) => refused.into(),
                 other => self.session_error_to_failure(other),
             })?;
-            // A built-in runbook is not a file on disk, so it cannot be the default destination of `save`.
+            // Forget the runbook's path if it names a built-in runbook instead of a file, so that `save` does not write
+            // there.
             self.file.take_if(|path| !path.exists());
         }
         self.last_saved_runbook = self.session.runbook();

@@ -1,8 +1,8 @@
-//! Activity: patch upgrade from 1.15.7 to 1.15.10.
+//! The final lab: a patch upgrade from Kubernetes 1.15.7 to 1.15.10.
 
 use crate::lab::Lab;
 
-/// The definition of this lab, as listed in the lab catalog.
+/// The built-in training exercise "Activity: patch upgrade from 1.15.7 to 1.15.10".
 pub const LAB: Lab = Lab {
     slug: "activity",
     title: "Activity: patch upgrade from 1.15.7 to 1.15.10",

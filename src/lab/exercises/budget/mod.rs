@@ -2,7 +2,7 @@
 
 use crate::lab::Lab;
 
-/// The definition of this lab, as listed in the lab catalog.
+/// The built-in training exercise "A PodDisruptionBudget that blocks every eviction".
 pub const LAB: Lab = Lab {
     slug: "budget",
     title: "A PodDisruptionBudget that blocks every eviction",

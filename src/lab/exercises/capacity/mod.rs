@@ -2,7 +2,7 @@
 
 use crate::lab::Lab;
 
-/// The definition of this lab, as listed in the lab catalog.
+/// The built-in training exercise "Spare capacity for draining a node".
 pub const LAB: Lab = Lab {
     slug: "capacity",
     title: "Spare capacity for draining a node",

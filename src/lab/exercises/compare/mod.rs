@@ -2,7 +2,7 @@
 
 use crate::lab::{Lab, Question};
 
-/// The definition of this lab, as listed in the lab catalog.
+/// The built-in training exercise "Comparing upgrade strategies".
 pub const LAB: Lab = Lab {
     slug: "compare",
     title: "Comparing upgrade strategies",

@@ -2,7 +2,7 @@
 
 use crate::lab::Lab;
 
-/// The definition of this lab, as listed in the lab catalog.
+/// The built-in training exercise "Draining a node".
 pub const LAB: Lab = Lab {
     slug: "drain",
     title: "Draining a node",

@@ -2,7 +2,7 @@
 
 use crate::lab::Lab;
 
-/// The definition of this lab, as listed in the lab catalog.
+/// The built-in training exercise "Backing up etcd before the upgrade".
 pub const LAB: Lab = Lab {
     slug: "etcd-backup",
     title: "Backing up etcd before the upgrade",

@@ -2,7 +2,7 @@
 
 use crate::lab::Lab;
 
-/// The definition of this lab, as listed in the lab catalog.
+/// The built-in training exercise "Upgrading control-plane nodes one at a time".
 pub const LAB: Lab = Lab {
     slug: "one-by-one",
     title: "Upgrading control-plane nodes one at a time",

@@ -2,7 +2,7 @@
 
 use crate::lab::Lab;
 
-/// The definition of this lab, as listed in the lab catalog.
+/// The built-in training exercise "The preStop hook".
 pub const LAB: Lab = Lab {
     slug: "pre-stop",
     title: "The preStop hook",

@@ -2,7 +2,7 @@
 
 use crate::lab::Lab;
 
-/// The definition of this lab, as listed in the lab catalog.
+/// The built-in training exercise "An etcd failure during the upgrade".
 pub const LAB: Lab = Lab {
     slug: "second-fault",
     title: "An etcd failure during the upgrade",

@@ -2,7 +2,7 @@
 
 use crate::lab::Lab;
 
-/// The definition of this lab, as listed in the lab catalog.
+/// The built-in training exercise "Version skew: kubelets newer than the API server".
 pub const LAB: Lab = Lab {
     slug: "skew",
     title: "Version skew: kubelets newer than the API server",

@@ -2,7 +2,7 @@
 
 use crate::lab::Lab;
 
-/// The definition of this lab, as listed in the lab catalog.
+/// The built-in training exercise "Handling SIGTERM".
 pub const LAB: Lab = Lab {
     slug: "termination",
     title: "Handling SIGTERM",

@@ -2,7 +2,7 @@
 
 use crate::lab::Lab;
 
-/// The definition of this lab, as listed in the lab catalog.
+/// The built-in training exercise "Spreading two pods across two nodes".
 pub const LAB: Lab = Lab {
     slug: "two-nodes",
     title: "Spreading two pods across two nodes",

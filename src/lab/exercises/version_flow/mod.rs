@@ -2,7 +2,7 @@
 
 use crate::lab::{Lab, Question};
 
-/// The definition of this lab, as listed in the lab catalog.
+/// The built-in training exercise "Reading the timeline of an upgrade".
 pub const LAB: Lab = Lab {
     slug: "version-flow",
     title: "Reading the timeline of an upgrade",

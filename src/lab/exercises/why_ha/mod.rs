@@ -2,7 +2,7 @@
 
 use crate::lab::Lab;
 
-/// The definition of this lab, as listed in the lab catalog.
+/// The built-in training exercise "Why HA: one control-plane node or three".
 pub const LAB: Lab = Lab {
     slug: "why-ha",
     title: "Why HA: one control-plane node or three",

@@ -2,7 +2,7 @@
 
 use crate::lab::Lab;
 
-/// The definition of this lab, as listed in the lab catalog.
+/// The built-in training exercise "Upgrading the worker nodes".
 pub const LAB: Lab = Lab {
     slug: "workers",
     title: "Upgrading the worker nodes",
