@@ -8,10 +8,10 @@ use std::fmt;
 use proptest::prelude::{Just, Strategy, any, prop_oneof};
 use proptest::strategy::{BoxedStrategy, Union};
 
+use super::ScenarioBuilder;
 use super::parts::{App, Fault, Pool, Traffic};
-use super::{Problems, ScenarioBuilder};
 use crate::base::Collect;
-use crate::scenario::{self, Scenario, document};
+use crate::scenario::{self, Scenario, ScenarioError, document};
 use crate::sim::{Outcome, RunError};
 
 /// A test case: the scenario and seed that define one simulation run.
@@ -40,7 +40,7 @@ impl Case {
     ///
     /// # Errors
     /// Returns every problem in the modified scenario.
-    pub fn with(&self, changes: &[&str]) -> Result<Case, Problems> {
+    pub fn with(&self, changes: &[&str]) -> Result<Case, ScenarioError> {
         let changes = changes.iter().map(|change| (*change).to_owned()).collect_vec();
         let scenario = scenario::parse_with("case.toml", &self.toml(), (&changes, None), &self.scenario.own)?;
         Ok(Case { scenario, seed: self.seed })
@@ -63,13 +63,13 @@ pub fn seeds() -> BoxedStrategy<u64> {
 pub fn clusters() -> BoxedStrategy<ScenarioBuilder> {
     let versions = prop_oneof![3 => Just(("1.14.10", "1.15.7")), 1 => Just(("1.15.7", "1.15.10"))];
     // `None` leaves the number of control-plane nodes at its default of three, which gives the simplest scenario.
-    let masters = prop_oneof![8 => Just(None), 2 => Just(Some(5)), 1 => Just(Some(1))];
-    let build = |((from, to), masters, workers): ((&str, &str), Option<u32>, u32)| {
+    let control_plane_nodes = prop_oneof![8 => Just(None), 2 => Just(Some(5)), 1 => Just(Some(1))];
+    let build = |((from, to), control_plane_nodes, workers): ((&str, &str), Option<u32>, u32)| {
         let builder = Scenario::builder("case").version(from, to).pool(Pool::new("workers", workers));
         let builder = builder.pool(Pool::new("clients", 1).for_clients());
-        masters.map_or(builder.clone(), |masters| builder.masters(masters))
+        control_plane_nodes.map_or(builder.clone(), |count| builder.masters(count))
     };
-    (versions, masters, 3..=5_u32).prop_map(build).boxed()
+    (versions, control_plane_nodes, 3..=5_u32).prop_map(build).boxed()
 }
 
 /// Generates workloads with this name, most of them well configured, with clients on the node pool `clients`.
@@ -230,7 +230,7 @@ fn optional_choice_strategy(choices: Vec<String>) -> BoxedStrategy<Option<String
 ///     proptest::prop_assert_eq!(case.scenario.faults.len(), 1);
 ///     Ok(())
 /// })?;
-/// # Ok::<(), rollproof::results::Unsound>(())
+/// # Ok::<(), rollproof::results::PropertyTestError>(())
 /// ```
 pub fn cases_of(builders: impl Strategy<Value = ScenarioBuilder> + 'static) -> BoxedStrategy<Case> {
     let built = |(builder, seed): (ScenarioBuilder, u64)| {
@@ -243,8 +243,9 @@ pub fn cases_of(builders: impl Strategy<Value = ScenarioBuilder> + 'static) -> B
 /// Like `cases`, but with up to `most` injected faults. The list of faults shrinks towards empty.
 pub fn cases_with_faults(most: usize) -> BoxedStrategy<Case> {
     let faults = proptest::collection::vec(faults(), 0..=most);
-    let under = |(plan, faults): (ScenarioBuilder, Vec<Fault>)| faults.into_iter().fold(plan, ScenarioBuilder::fault);
-    cases_of((any_scenario_builder(), faults).prop_map(under))
+    let add_faults =
+        |(builder, faults): (ScenarioBuilder, Vec<Fault>)| faults.into_iter().fold(builder, ScenarioBuilder::fault);
+    cases_of((any_scenario_builder(), faults).prop_map(add_faults))
 }
 
 /// Generates fault-free test cases: any cluster and upgrade strategy, a workload `web`, and sometimes a workload `api`.

@@ -138,8 +138,8 @@ impl Search {
         let fails = |case: &Case| matches!(property(case), Err(TestCaseError::Fail(_)));
         let case = if self.removes_unneeded_keys { minimize_case(case, fails) } else { case };
         let file = self.write_failing_scenario_file(&case);
-        let found = FailingCase { name: self.name.clone(), case, why, drawn: drawn.get(), file };
-        Err(PropertyTestError::Fails(Box::new(found)))
+        let failing_case = FailingCase { name: self.name.clone(), case, why, drawn: drawn.get(), file };
+        Err(PropertyTestError::Fails(Box::new(failing_case)))
     }
 
     fn write_failing_scenario_file(&self, case: &Case) -> Result<PathBuf, String> {

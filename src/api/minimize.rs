@@ -13,19 +13,19 @@ pub(super) fn minimize_case(mut case: Case, fails: impl Fn(&Case) -> bool) -> Ca
     if has_imported_workloads(&case.scenario.table) {
         return case;
     }
-    let (mut place, mut changed) = (0, false);
+    let (mut index, mut changed) = (0, false);
     loop {
         let mut table = case.scenario.table.clone();
-        if !remove_nth_toml_entry(&mut table, &mut place.clone()) {
+        if !remove_nth_toml_entry(&mut table, &mut index.clone()) {
             if !changed {
                 return case;
             }
-            (place, changed) = (0, false);
+            (index, changed) = (0, false);
             continue;
         }
         match case_with_scenario_table(&case, table).filter(&fails) {
             Some(smaller) => (case, changed) = (smaller, true),
-            None => place += 1,
+            None => index += 1,
         }
     }
 }

@@ -55,10 +55,10 @@ impl Scenario {
     pub(crate) fn run_with_observers(
         &self,
         seed: u64,
-        watch: RunOptions<'_>,
+        run_options: RunOptions<'_>,
         on_stage_progress: &dyn Fn(&str, u64, u64),
     ) -> Result<FinishedRun, RunError> {
-        prove::review::run_with_progress(self, seed, watch, on_stage_progress)
+        prove::review::run_with_progress(self, seed, run_options, on_stage_progress)
     }
 
     /// Searches for the fewest changes with which the scenario holds, and tests them, using all CPU cores.
@@ -76,20 +76,20 @@ impl Scenario {
     /// # Errors
     /// Fails if `options.keep` names a key that the scenario does not have, or if a run could not be completed.
     pub fn advise(&self, options: &AdviseOptions) -> Result<Advice, SearchError> {
-        with_default_exec_options(|work| self.advise_with_exec_options(options, work))
+        with_default_exec_options(|exec_options| self.advise_with_exec_options(options, exec_options))
     }
 
     /// Searches for fixes, like [`Scenario::advise`], with the caller's threads, progress display and time budget.
     pub(crate) fn advise_with_exec_options(
         &self,
         options: &AdviseOptions,
-        work: &mut ExecOptions<'_>,
+        exec_options: &mut ExecOptions<'_>,
     ) -> Result<Advice, SearchError> {
         let unknown = options.unknown(self);
         if !unknown.is_empty() {
             return Err(SearchError::Mistaken(unknown.join("\n")));
         }
-        let mut advice = prove::advise::advise(self, options, work)?;
+        let mut advice = prove::advise::advise(self, options, exec_options)?;
         advice.places = self.manifest_locations.as_deref().cloned().unwrap_or_default();
         Ok(advice)
     }
@@ -115,8 +115,13 @@ impl Scenario {
     /// # Errors
     /// Fails if `options` is invalid, or if a run could not be completed.
     pub fn prove(&self, options: &ProveOptions) -> Result<Proof, SearchError> {
-        with_default_exec_options(|work| {
-            self.prove_with_exec_options(options, SearchOptions::default(), FaultSampleScreening::Disabled, work)
+        with_default_exec_options(|exec_options| {
+            self.prove_with_exec_options(
+                options,
+                SearchOptions::default(),
+                FaultSampleScreening::Disabled,
+                exec_options,
+            )
         })
     }
 
@@ -126,11 +131,11 @@ impl Scenario {
         options: &ProveOptions,
         search_mode: SearchOptions,
         screening: FaultSampleScreening,
-        work: &mut ExecOptions<'_>,
+        exec_options: &mut ExecOptions<'_>,
     ) -> Result<Proof, SearchError> {
         match options.mistake() {
             Some(mistake) => Err(SearchError::Mistaken(mistake)),
-            None => Ok(prove::prove_with_screening(self, options, search_mode, screening, work)?),
+            None => Ok(prove::prove_with_screening(self, options, search_mode, screening, exec_options)?),
         }
     }
 
@@ -154,8 +159,8 @@ impl Scenario {
     /// # Errors
     /// Fails if there are no variants or no seeds, if `confidence` is out of range, or if a run could not be completed.
     pub fn compare(&self, variants: &[Variant], seeds: u64, confidence: f64) -> Result<Comparison, SearchError> {
-        with_default_exec_options(|work| {
-            self.compare_with_exec_options(variants, &Grid::default(), seeds, confidence, None, work)
+        with_default_exec_options(|exec_options| {
+            self.compare_with_exec_options(variants, &Grid::default(), seeds, confidence, None, exec_options)
         })
     }
 
@@ -168,14 +173,14 @@ impl Scenario {
         seeds: u64,
         confidence: f64,
         risk: Option<&RiskOptions>,
-        work: &mut ExecOptions<'_>,
+        exec_options: &mut ExecOptions<'_>,
     ) -> Result<Comparison, SearchError> {
         if variants.is_empty() || seeds == 0 || !(confidence > 0.0 && confidence < 1.0) {
-            let said =
+            let message =
                 "a comparison needs at least one variant, at least one seed, and a confidence strictly between 0 and 1";
-            return Err(SearchError::Mistaken(said.to_owned()));
+            return Err(SearchError::Mistaken(message.to_owned()));
         }
-        Ok(compare_risks(self, variants, grid, seeds, confidence, risk, work)?)
+        Ok(compare_risks(self, variants, grid, seeds, confidence, risk, exec_options)?)
     }
 }
 

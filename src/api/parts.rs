@@ -17,7 +17,7 @@ use crate::config::{Table, ValueKind};
 ///     .strategy("kops-1.15")
 ///     .build()?;
 /// assert_eq!(plan.spec.pools.iter().map(|pool| pool.count).collect::<Vec<_>>(), [6, 1]);
-/// # Ok::<(), rollproof::api::Problems>(())
+/// # Ok::<(), rollproof::ScenarioError>(())
 /// ```
 #[derive(Clone, Debug)]
 pub struct Pool(pub(super) Table);
@@ -200,7 +200,7 @@ impl App {
 ///     .fault(Fault::new("kubelet-restart").target("each").every("30d"))
 ///     .build()?;
 /// assert_eq!(plan.faults.len(), 7, "`each` of three masters and two workers is a fault of its own");
-/// # Ok::<(), rollproof::api::Problems>(())
+/// # Ok::<(), rollproof::ScenarioError>(())
 /// ```
 #[derive(Clone, Debug)]
 pub struct Fault(pub(super) Table);

@@ -73,8 +73,8 @@ impl BaselineFile {
         let verdict = match (regressions.is_empty(), proof.verdict) {
             (false, _) => Verdict::Refuted,
             (true, Verdict::Undecided) => Verdict::Undecided,
-            // Report "undecided" if parts of the scenario's input were not simulated, because they could hide a
-            // regression.
+            // Report "undecided" if parts of the input were not simulated, because they could hide a regression behind
+            // a failure that the baseline file already accepts.
             (true, Verdict::Refuted) if has_gaps => Verdict::Undecided,
             (true, Verdict::Holds | Verdict::Refuted) => Verdict::Holds,
         };
@@ -90,11 +90,12 @@ impl BaselineFile {
             let note = "input that is not simulated could hide a regression; fix it, or ignore it with --accept ID";
             notes.push(note.to_owned());
         }
-        let (theirs, own) = (escaped(before.model_version()), now.model_version());
-        if theirs != own {
+        let (baseline_version, current_version) = (escaped(before.model_version()), now.model_version());
+        if baseline_version != current_version {
             notes.push(format!(
-                "the baseline was recorded with model version {theirs} and this is version {own}, so results may \
-                 differ for an unchanged scenario; save the new results with --update-baseline"
+                "the baseline was recorded with model version {baseline_version} and this is version \
+                 {current_version}, so results may differ for an unchanged scenario; save the new results with \
+                 --update-baseline"
             ));
         }
         if before.unfinished {

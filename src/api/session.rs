@@ -100,15 +100,15 @@ impl Session {
         let text = if text.is_empty() || text.ends_with('\n') { text.to_owned() } else { format!("{text}\n") };
         // Find the byte offsets that split the runbook into the entries that `undo` removes one at a time. An entry
         // starts at a statement's line, unless the previous statement ends on that line.
-        let (mut starts, mut end) = (Vec::new(), 0);
+        let (mut entry_starts, mut statement_end) = (Vec::new(), 0);
         for statement in statement_ranges(&text).unwrap_or_default() {
             let line = text[..statement.start].rfind('\n').map_or(0, |newline| newline + 1);
-            starts.extend((line >= end).then_some(line));
-            end = statement.end;
+            entry_starts.extend((line >= statement_end).then_some(line));
+            statement_end = statement.end;
         }
-        starts.push(text.len());
-        self.runbook_header = text[..starts[0]].to_owned();
-        self.runbook_entries = starts.windows(2).map(|pair| text[pair[0]..pair[1]].to_owned()).collect_vec();
+        entry_starts.push(text.len());
+        self.runbook_header = text[..entry_starts[0]].to_owned();
+        self.runbook_entries = entry_starts.windows(2).map(|pair| text[pair[0]..pair[1]].to_owned()).collect_vec();
         Ok(())
     }
 

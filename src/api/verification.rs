@@ -67,7 +67,9 @@ impl CertificateFile {
     pub fn verify_with(&self, own: &Extensions) -> Result<Verification, SearchError> {
         let (scenario, options) =
             self.recorded_scenario_and_options(own).map_err(|why| SearchError::Mistaken(why.0))?;
-        Ok(with_default_exec_options(|work| self.verify_with_exec_options(&scenario, &options, 1, work))?)
+        Ok(with_default_exec_options(|exec_options| {
+            self.verify_with_exec_options(&scenario, &options, 1, exec_options)
+        })?)
     }
 
     /// The scenario and the `rollproof prove` options that the certificate records.
@@ -93,7 +95,7 @@ impl CertificateFile {
         scenario: &Scenario,
         options: &ProveOptions,
         batch_stride: usize,
-        work: &ExecOptions<'_>,
+        exec_options: &ExecOptions<'_>,
     ) -> Result<Verification, SearchFailure> {
         let certificate = &self.certificate;
         if let discrepancy @ Some(_) = certificate.forged(scenario) {
@@ -101,11 +103,15 @@ impl CertificateFile {
         }
         // Count how often the search checks its time budget. If the recorded search ran out of time, the repeated
         // search must stop at the same check.
-        let checks = AtomicU64::new(0);
-        let over = &|| certificate.was_over(checks.fetch_add(1, Ordering::Relaxed));
-        let ExecOptions { jobs, progress, stop, .. } = *work;
+        let budget_check_count = AtomicU64::new(0);
+        let is_over_budget = &|| certificate.was_over(budget_check_count.fetch_add(1, Ordering::Relaxed));
+        let ExecOptions { jobs, progress, stop, .. } = *exec_options;
         let prove = |journal| {
-            certificate.prove_again(scenario, options, &mut ExecOptions { jobs, progress, stop, over, journal })
+            certificate.prove_again(
+                scenario,
+                options,
+                &mut ExecOptions { jobs, progress, stop, over: is_over_budget, journal },
+            )
         };
         let (mut no_journal, mut verifier) =
             (NoJournal, Verifier::new(certificate, batch_stride).with_risks(&self.risks));

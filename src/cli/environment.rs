@@ -63,29 +63,33 @@ pub(crate) fn parse_cli_args() -> Result<ParsedArgs, UsageError> {
         };
         UsageError { error, env_vars_in_use: Vec::new() }
     })?;
-    let given = ids_given_on_command_line(&typed);
-    let used = env_vars_in_use(typed.subcommand_name(), &given);
+    let command_line_ids = ids_given_on_command_line(&typed);
+    let used = env_vars_in_use(typed.subcommand_name(), &command_line_ids);
     let failed = |error| UsageError { error, env_vars_in_use: used.values().cloned().collect_vec() };
     let is_for_clap =
         |arg: &Arg| used.contains_key(arg.get_id().as_str()) && arg.get_env() != Some(SET_OPTION_ENV_VAR.as_ref());
     let command = map_args(clap_command_as_invoked(), &|arg| if is_for_clap(&arg) { arg } else { arg.env(None) });
     let mut args = parse_args_with_clap_command(command, std::env::args_os().collect_vec()).map_err(failed)?;
-    if let (Some(plan), Some(text)) = (scenario_args_mut(&mut args.command), std::env::var_os(SET_OPTION_ENV_VAR)) {
+    if let (Some(scenario_args), Some(text)) =
+        (scenario_args_mut(&mut args.command), std::env::var_os(SET_OPTION_ENV_VAR))
+    {
         let invalid =
             || failed(clap::Error::raw(ErrorKind::InvalidUtf8, format!("{SET_OPTION_ENV_VAR} is not valid UTF-8\n")));
         let mut overrides = split_overrides(text.to_str().ok_or_else(invalid)?);
         // If `--to` is given, drop the `ROLLPROOF_SET` overrides of the target version, so that the flag takes
         // precedence.
-        overrides.retain(|setting| !(given.contains("to") && sets_target_version(setting)));
-        plan.overrides.splice(..0, overrides);
+        overrides.retain(|setting| !(command_line_ids.contains("to") && sets_target_version(setting)));
+        scenario_args.overrides.splice(..0, overrides);
     }
     // If the user passed a scenario instead of Kubernetes manifests, ignore the manifest-only options that came from
     // environment variables.
-    if let Some(plan) = scenario_args_mut(&mut args.command).filter(|plan| input_is_scenario(plan)) {
-        plan.sources.context.take_if(|_| !given.contains("context"));
-        plan.sources.facts.take_if(|_| !given.contains("facts"));
-        plan.sources.profiles.retain(|_| given.contains("profiles"));
-        plan.sources.render &= given.contains("render");
+    if let Some(scenario_args) =
+        scenario_args_mut(&mut args.command).filter(|scenario_args| input_is_scenario(scenario_args))
+    {
+        scenario_args.sources.context.take_if(|_| !command_line_ids.contains("context"));
+        scenario_args.sources.facts.take_if(|_| !command_line_ids.contains("facts"));
+        scenario_args.sources.profiles.retain(|_| command_line_ids.contains("profiles"));
+        scenario_args.sources.render &= command_line_ids.contains("render");
     }
     let scenario_variables = SCENARIO_OPTION_IDS.iter().filter_map(|id| used.get(*id).cloned()).collect_vec();
     Ok(ParsedArgs { args, scenario_variables })

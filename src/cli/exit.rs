@@ -170,9 +170,13 @@ pub(crate) fn search_error_to_failure(failed: SearchFailure) -> Failure {
             let fault = |keys: &Vec<(String, String)>| {
                 keys.iter().map(|(key, value)| format!("{key} = {value}")).collect_vec().join(", ")
             };
-            let with = faults.iter().map(fault).collect_vec();
-            let with = if with.is_empty() { String::new() } else { format!(" with [[fault]] {}", with.join("; ")) };
-            Failure::Internal { message: format!("{why}{with}"), seed: Some(seed) }
+            let faults_text = faults.iter().map(fault).collect_vec();
+            let faults_text = if faults_text.is_empty() {
+                String::new()
+            } else {
+                format!(" with [[fault]] {}", faults_text.join("; "))
+            };
+            Failure::Internal { message: format!("{why}{faults_text}"), seed: Some(seed) }
         }
         SearchFailure::Limit { .. } => Failure::Inconclusive(failed.to_string()),
         SearchFailure::Stopped => Failure::Interrupted("the simulation stopped before it produced a result".to_owned()),
@@ -255,11 +259,11 @@ mod tests {
 
     #[test]
     fn failure_message_has_path_and_seed_and_escapes_control_characters() {
-        let told = Failure::write_failed("out\u{1b}[2J/result.json", &"disk full").to_string();
-        let first = told.lines().next();
+        let text = Failure::write_failed("out\u{1b}[2J/result.json", &"disk full").to_string();
+        let first = text.lines().next();
         assert_eq!(first, Some("error: cannot write `out\\u{1b}[2J/result.json`: disk full"));
-        let told = Failure::Internal { message: "conservation broke".to_owned(), seed: Some(8123) }.to_string();
-        assert!(told.contains("conservation broke") && told.contains("seed 8123"), "{told}");
+        let text = Failure::Internal { message: "conservation broke".to_owned(), seed: Some(8123) }.to_string();
+        assert!(text.contains("conservation broke") && text.contains("seed 8123"), "{text}");
     }
 
     #[test]

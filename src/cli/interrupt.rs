@@ -13,9 +13,9 @@ impl Interrupt {
     /// Installs the handler for SIGINT, or Ctrl-C on Windows. If that fails, the signal ends the process as usual.
     pub(crate) fn install() -> Interrupt {
         let interrupt = Interrupt::default();
-        let heard = Arc::clone(&interrupt.0);
+        let is_interrupted = Arc::clone(&interrupt.0);
         let handler = move || {
-            if heard.swap(true, Ordering::Relaxed) {
+            if is_interrupted.swap(true, Ordering::Relaxed) {
                 std::process::exit(Exit::Interrupted as i32);
             }
         };

@@ -58,8 +58,8 @@ pub fn main() -> ExitCode {
         | Command::Completions { .. }
         | Command::Man { .. } => None,
     };
-    let ended = panic_guard::catch_panic(seed, || run_subcommand(&args, &mut terminal));
-    let exit = match ended {
+    let result = panic_guard::catch_panic(seed, || run_subcommand(&args, &mut terminal));
+    let exit = match result {
         // The command finished and saved its results although Ctrl-C was pressed. Still exit as interrupted.
         Ok(_) if terminal.interrupt().is_set() => Exit::Interrupted,
         Ok(exit) => exit,

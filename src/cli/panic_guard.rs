@@ -28,11 +28,11 @@ mod tests {
     #[test]
     fn a_panic_becomes_an_internal_error_with_its_seed() {
         let failure = catch_panic(Some(7), || panic!("two leaders in term 3")).expect_err("it panicked");
-        let told = failure.to_string();
+        let text = failure.to_string();
         assert_eq!(failure.exit_code(), Exit::Internal);
         assert!(
-            told.contains("two leaders in term 3") && told.contains("panic_guard.rs") && told.contains("seed 7"),
-            "{told}"
+            text.contains("two leaders in term 3") && text.contains("panic_guard.rs") && text.contains("seed 7"),
+            "{text}"
         );
         assert_eq!(catch_panic(None, || Ok(Exit::CheckFailed)), Ok(Exit::CheckFailed));
     }

@@ -79,7 +79,7 @@ mod tests {
     #[test]
     fn invalid_toml_is_reported_with_its_location() {
         assert_eq!(answer_syntax_errors("answers.toml", "who = \"master-1\"\n"), None);
-        let told = answer_syntax_errors("answers.toml", "a = \"1\"\nwho = master-1\n").expect("quotes are missing");
-        assert!(told.starts_with("answers.toml:2:"), "{told}");
+        let errors = answer_syntax_errors("answers.toml", "a = \"1\"\nwho = master-1\n").expect("quotes are missing");
+        assert!(errors.starts_with("answers.toml:2:"), "{errors}");
     }
 }

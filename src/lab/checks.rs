@@ -27,20 +27,21 @@ struct EventOrCommand<'a> {
 /// Checks that the actions that the lab requires, such as an etcd snapshot, occur in the simulated run. Returns the
 /// message of the first check that fails.
 pub(super) fn first_failed_event_check(lab: &LabDefinition, run: &FinishedRun) -> Option<String> {
-    let all = events_and_commands(run);
+    let occurrences = events_and_commands(run);
     let times_of = |name: &str, node: Option<&String>| -> Vec<f64> {
         let is_wanted =
             |it: &&EventOrCommand<'_>| it.name == name && node.is_none_or(|node| it.nodes.contains(&node.as_str()));
-        all.iter().filter(is_wanted).map(|it| it.at_s).collect_vec()
+        occurrences.iter().filter(is_wanted).map(|it| it.at_s).collect_vec()
     };
     let is_met = |condition: &LabCheckCondition| {
         let LabCheckCondition::EventOccurs { event, min_count: times, nodes, before_event: before } = condition else {
             return true;
         };
         let holds_on = |node: Option<&String>| {
-            let own = times_of(event, node);
-            let precedes = |other: &String| own.first().zip(times_of(other, node).first()).is_some_and(|(a, b)| a <= b);
-            own.len() >= *times as usize && before.as_ref().is_none_or(precedes)
+            let event_times = times_of(event, node);
+            let precedes =
+                |other: &String| event_times.first().zip(times_of(other, node).first()).is_some_and(|(a, b)| a <= b);
+            event_times.len() >= *times as usize && before.as_ref().is_none_or(precedes)
         };
         if nodes.is_empty() { holds_on(None) } else { nodes.iter().all(|node| holds_on(Some(node))) }
     };
@@ -52,10 +53,13 @@ pub(super) fn first_failed_event_check(lab: &LabDefinition, run: &FinishedRun) -
 ///
 /// # Errors
 /// Returns the formatted syntax errors of a checked file.
-pub(super) fn first_failed_field_check(lab: &LabDefinition, work: &LabSubmission) -> Result<Option<String>, String> {
+pub(super) fn first_failed_field_check(
+    lab: &LabDefinition,
+    submission: &LabSubmission,
+) -> Result<Option<String>, String> {
     for check in &lab.checks {
         let LabCheckCondition::FieldHasValue { file, key, one_of } = &check.condition else { continue };
-        let values = work.parse_file_fields(file)?.values_at(key).map(unquoted_toml_value).collect_vec();
+        let values = submission.parse_file_fields(file)?.values_at(key).map(unquoted_toml_value).collect_vec();
         if values.is_empty() || values.iter().any(|value| !one_of.contains(value)) {
             return Ok(Some(check.message.clone()));
         }

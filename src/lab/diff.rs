@@ -12,17 +12,17 @@ struct ScenarioLine<'a> {
 pub fn changes(start: &str, solution: &str) -> Vec<String> {
     let (old, new) = (lines_with_enclosing_table(start), lines_with_enclosing_table(solution));
     let common = lcs_table(&old, &new);
-    let (mut changes, mut told) = (Vec::new(), String::new());
+    let (mut changes, mut last_printed_table) = (Vec::new(), String::new());
     let (mut i, mut j) = (0, 0);
     while i < old.len() || j < new.len() {
         let both = i < old.len() && j < new.len() && old[i] == new[j];
         let removed = !both && i < old.len() && (j == new.len() || common[i + 1][j] >= common[i][j + 1]);
         if !both {
             let line = if removed { &old[i] } else { &new[j] };
-            if line.table != told && !line.text.starts_with('[') {
+            if line.table != last_printed_table && !line.text.starts_with('[') {
                 changes.push(line.table.clone());
             }
-            told.clone_from(&line.table);
+            last_printed_table.clone_from(&line.table);
             changes.push(format!("{} {}", if removed { '-' } else { '+' }, line.text));
         }
         i += usize::from(both || removed);

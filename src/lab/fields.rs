@@ -90,17 +90,17 @@ impl FileFields {
         };
         // Hash the values at a path, to compare two files. Skip an empty table that could contain an editable key,
         // because a student may remove that key and leave the table empty.
-        let fingerprints = |fields: &FileFields, path: &KeyPath| -> Vec<[u8; 16]> {
-            let counts = |value: &&Value| {
+        let value_hashes = |fields: &FileFields, path: &KeyPath| -> Vec<[u8; 16]> {
+            let is_compared = |value: &&Value| {
                 !matches!(value.kind, ValueKind::Table(_)) || !is_related(path, KeyPathRelation::Ancestor)
             };
-            fields.values.get(path).into_iter().flatten().filter(counts).map(toml_value_hash).collect_vec()
+            fields.values.get(path).into_iter().flatten().filter(is_compared).map(toml_value_hash).collect_vec()
         };
         let revalued = self
             .values
             .keys()
             .chain(edited.values.keys())
-            .filter(|it| fingerprints(self, it) != fingerprints(edited, it));
+            .filter(|it| value_hashes(self, it) != value_hashes(edited, it));
         let reordered = self.table_name_order.iter().filter(|(path, names)| {
             edited
                 .table_name_order
@@ -122,9 +122,9 @@ enum KeyPathRelation {
 
 fn path_relation_to_key(path: &KeyPath, key: &str) -> KeyPathRelation {
     // Split both paths at every dot, because a single key such as `app.kubernetes.io/name` can contain dots.
-    let (mut names, mut wanted) = (path.iter().flat_map(|name| name.split('.')), key.split('.'));
+    let (mut path_parts, mut key_parts) = (path.iter().flat_map(|name| name.split('.')), key.split('.'));
     loop {
-        match (names.next(), wanted.next()) {
+        match (path_parts.next(), key_parts.next()) {
             (Some(name), Some(want)) if want == name || want == KEY_PATH_WILDCARD => {}
             (Some(_), Some(_)) => return KeyPathRelation::Unrelated,
             (None, Some(_)) => return KeyPathRelation::Ancestor,

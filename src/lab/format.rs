@@ -127,10 +127,10 @@ fn read_lab_settings(mut root: Reader<'_>, lab: &mut LabDefinition) {
 /// `item`, the `lab.toml` value that names it.
 fn find_starting_file_or_report<'f>(name: &str, item: &Item<'_>, start: &'f FileSet) -> Option<&'f String> {
     if !start.contains_key(name) {
-        let meant = nearest(name, start.keys().map(String::as_str));
-        let help = meant.map_or_else(
+        let suggestion = nearest(name, start.keys().map(String::as_str));
+        let help = suggestion.map_or_else(
             || "write a file name in quotes, as in \"plan.toml\"".to_owned(),
-            |meant| format!("did you mean \"{meant}\"?"),
+            |suggestion| format!("did you mean \"{suggestion}\"?"),
         );
         item.error(code::VALUE, format!("`{name}` is not a file in `{LAB_START_FOLDER}`; {help}"));
     }

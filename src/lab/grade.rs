@@ -89,23 +89,28 @@ impl<'a> LabGrader<'a> {
         LabGrader { cancel_flag: stop, explains_failures: false, cached_results: BTreeMap::new() }
     }
 
-    pub(crate) fn grade(&mut self, lab: &LabDefinition, work: &LabSubmission) -> Result<LabGrade, LabGradingError> {
-        let changed = work.forbidden_changes(lab).map_err(LabGradingError::Invalid)?;
+    pub(crate) fn grade(
+        &mut self,
+        lab: &LabDefinition,
+        submission: &LabSubmission,
+    ) -> Result<LabGrade, LabGradingError> {
+        let changed = submission.forbidden_changes(lab).map_err(LabGradingError::Invalid)?;
         if !changed.is_empty() {
             return Ok(LabGrade::LockedItemsChanged(changed));
         }
-        let wrong = wrong_answers(lab, work).map_err(LabGradingError::Invalid)?;
+        let wrong = wrong_answers(lab, submission).map_err(LabGradingError::Invalid)?;
         if !wrong.is_empty() {
             return Ok(LabGrade::Unanswered(wrong));
         }
         if lab.editable.is_empty() {
             return Ok(LabGrade::Passed);
         }
-        let ScenarioWithWarnings { scenario, warnings } = work.load_scenario(lab).map_err(LabGradingError::Invalid)?;
+        let ScenarioWithWarnings { scenario, warnings } =
+            submission.load_scenario(lab).map_err(LabGradingError::Invalid)?;
         if let Some(shortfall) = self.why_goal_is_missed(lab, &scenario).map_err(LabGradingError::Simulation)? {
             return Ok(LabGrade::GoalMissed(MissedLabGoal { warnings, ..shortfall }));
         }
-        let unmet = checks::first_failed_field_check(lab, work).map_err(LabGradingError::Invalid)?;
+        let unmet = checks::first_failed_field_check(lab, submission).map_err(LabGradingError::Invalid)?;
         Ok(unmet.map_or(LabGrade::Passed, |why| LabGrade::GoalMissed(why.into())))
     }
 
@@ -142,15 +147,16 @@ impl<'a> LabGrader<'a> {
         }
         let proof = match self.explains_failures {
             true => grade_by_simulation(scenario, self.cancel_flag)?,
-            false => with_lab_proof_options(self.cancel_flag, |ask, work| {
-                search::prove_without_counterexample(scenario, ask, work)
+            false => with_lab_proof_options(self.cancel_flag, |options, exec_options| {
+                search::prove_without_counterexample(scenario, options, exec_options)
             })?,
         };
         if proof.verdict != Verdict::Holds {
             return Ok(Some(missed_goal_from_proof(proof)));
         }
-        let watch = RunOptions { trace: true, progress: None, stop: Some(self.cancel_flag) };
-        let run = catch_run_failure(LAB_TRACED_RUN_SEED, Vec::new, || sim::run(scenario, LAB_TRACED_RUN_SEED, watch))?;
+        let run_options = RunOptions { trace: true, progress: None, stop: Some(self.cancel_flag) };
+        let run =
+            catch_run_failure(LAB_TRACED_RUN_SEED, Vec::new, || sim::run(scenario, LAB_TRACED_RUN_SEED, run_options))?;
         let start = LabSubmission::from_starting_files(lab).load_scenario(lab).ok().map(|loaded| loaded.scenario);
         let unmet = requirements::first_unmet_requirement(lab, start.as_ref().unwrap_or(scenario), scenario, &run)
             .or_else(|| checks::first_failed_event_check(lab, &run));
@@ -159,8 +165,8 @@ impl<'a> LabGrader<'a> {
 }
 
 /// Returns the questions that lack a correct answer, or the syntax errors of the answers file.
-fn wrong_answers(lab: &LabDefinition, work: &LabSubmission) -> Result<Vec<Question>, String> {
-    let answers = parse_toml(&work.file_path(LAB_ANSWERS_FILE), work.file_text(LAB_ANSWERS_FILE))?;
+fn wrong_answers(lab: &LabDefinition, submission: &LabSubmission) -> Result<Vec<Question>, String> {
+    let answers = parse_toml(&submission.file_path(LAB_ANSWERS_FILE), submission.file_text(LAB_ANSWERS_FILE))?;
     Ok(lab.questions.iter().filter(|question| !is_answered_correctly(question, &answers)).cloned().collect_vec())
 }
 
@@ -170,7 +176,10 @@ fn missed_goal_from_proof(proof: Proof) -> MissedLabGoal {
     MissedLabGoal {
         // Use the failing run's own message if there is one. The proof's summary would leave out the faults that the
         // lab's scenario schedules.
-        reason: proof.counterexample.as_ref().map_or(proof.finding, |found| found.plans_own.message.clone()),
+        reason: proof
+            .counterexample
+            .as_ref()
+            .map_or(proof.finding, |counterexample| counterexample.plans_own.message.clone()),
         runbook_command: proof.findings.iter().find_map(blamed),
         counterexample: proof.counterexample.map(Box::new),
         warnings: Vec::new(),
@@ -181,12 +190,12 @@ fn missed_goal_from_proof(proof: Proof) -> MissedLabGoal {
 ///
 /// # Errors
 /// Fails if a simulation run could not be completed, as for [`prove::prove`].
-pub fn grade_by_simulation(plan: &Scenario, stop: &AtomicBool) -> Result<Proof, SearchFailure> {
-    with_lab_proof_options(stop, |ask, work| prove::prove(plan, ask, work))
+pub fn grade_by_simulation(scenario: &Scenario, stop: &AtomicBool) -> Result<Proof, SearchFailure> {
+    with_lab_proof_options(stop, |options, exec_options| prove::prove(scenario, options, exec_options))
 }
 
 fn with_lab_proof_options<R>(stop: &AtomicBool, prove: impl FnOnce(&ProveOptions, &mut ExecOptions<'_>) -> R) -> R {
-    let ask = ProveOptions {
+    let options = ProveOptions {
         faults: 0,
         kinds: Vec::new(),
         laws: None,
@@ -196,5 +205,8 @@ fn with_lab_proof_options<R>(stop: &AtomicBool, prove: impl FnOnce(&ProveOptions
         statics: false,
         faults_per_hour: None,
     };
-    prove(&ask, &mut ExecOptions { jobs: 0, progress: &|_, _, _| {}, stop, over: &|| false, journal: &mut NoJournal })
+    prove(
+        &options,
+        &mut ExecOptions { jobs: 0, progress: &|_, _, _| {}, stop, over: &|| false, journal: &mut NoJournal },
+    )
 }

@@ -15,8 +15,8 @@ pub(super) fn describe_first_exceeded_limit(limits: &[SettingLimit], scenario: &
     let fields = fields_including_defaults(scenario);
     limits.iter().find_map(|limit| {
         let mut values = fields.values_at(&limit.key).filter_map(|value| parse_as_same_type_as(limit.max, value));
-        let (found, max) = (values.find(|value| *value > limit.max)?, limit.max);
-        let message = format!("{} is {found}, but this lab allows at most {max}. {}", limit.label, limit.reason);
+        let (actual, max) = (values.find(|value| *value > limit.max)?, limit.max);
+        let message = format!("{} is {actual}, but this lab allows at most {max}. {}", limit.label, limit.reason);
         Some(message.trim_end().to_owned())
     })
 }

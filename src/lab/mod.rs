@@ -130,6 +130,6 @@ pub fn of_text(text: &str) -> Option<(usize, &'static Lab)> {
 /// Returns the number and lab that a scenario with this `name` belongs to.
 pub fn of_plan(name: &str) -> Option<(usize, &'static Lab)> {
     let slug = name.strip_prefix("lab-")?;
-    let place = CATALOG.iter().position(|lab| lab.slug == slug)?;
-    Some((place + 1, CATALOG[place]))
+    let index = CATALOG.iter().position(|lab| lab.slug == slug)?;
+    Some((index + 1, CATALOG[index]))
 }

@@ -18,26 +18,26 @@ use crate::world::spec::PdbRule;
 pub(super) fn first_unmet_requirement(
     lab: &LabDefinition,
     start: &Scenario,
-    plan: &Scenario,
+    scenario: &Scenario,
     run: &FinishedRun,
 ) -> Option<String> {
     let trace = run.trace.as_ref()?;
-    check_nodes_upgraded(plan, trace)
+    check_nodes_upgraded(scenario, trace)
         .or_else(|| check_lab_fault_not_avoided(&run.outcome))
         .or_else(|| check_etcd_observable(lab, &run.outcome))
-        .or_else(|| check_pdbs_kept(start, plan))
-        .or_else(|| check_prestop_fits_grace(plan))
-        .or_else(|| check_workloads_kept(start, plan))
+        .or_else(|| check_pdbs_kept(start, scenario))
+        .or_else(|| check_prestop_fits_grace(scenario))
+        .or_else(|| check_workloads_kept(start, scenario))
         .or_else(|| check_cluster_starts_healthy(start, &run.outcome))
 }
 
 /// Rejects a solution that loses no requests because it removes a workload's pods or its clients.
-fn check_workloads_kept(start: &Scenario, plan: &Scenario) -> Option<String> {
-    let is_running = |name: &str| plan.spec.apps.iter().any(|app| app.name == name && app.replicas > 0);
+fn check_workloads_kept(start: &Scenario, scenario: &Scenario) -> Option<String> {
+    let is_running = |name: &str| scenario.spec.apps.iter().any(|app| app.name == name && app.replicas > 0);
     if let Some(app) = start.spec.apps.iter().find(|app| app.replicas > 0 && !is_running(&app.name)) {
         return Some(format!("workload {} has no pods, so it is offline for the whole upgrade", app.name));
     }
-    (plan.spec.groups.len() < start.spec.groups.len())
+    (scenario.spec.groups.len() < start.spec.groups.len())
         .then(|| "some clients no longer reach their workload; check the Service's selector and ports".to_owned())
 }
 
@@ -71,12 +71,12 @@ fn check_etcd_observable(lab: &LabDefinition, outcome: &Outcome) -> Option<Strin
 }
 
 /// Rejects a solution that leaves nodes that should have been upgraded on a version other than the target.
-fn check_nodes_upgraded(plan: &Scenario, trace: &Trace) -> Option<String> {
-    let to = plan.spec.control_plane.to;
+fn check_nodes_upgraded(scenario: &Scenario, trace: &Trace) -> Option<String> {
+    let to = scenario.spec.control_plane.to;
     let gone = removed_nodes(trace);
     let left_alone = |label: &str| {
         let pool = label.rsplit_once('-').map(|(pool, _)| pool);
-        plan.spec.pools.iter().any(|asked| !asked.upgrade && pool == Some(asked.name.as_str()))
+        scenario.spec.pools.iter().any(|asked| !asked.upgrade && pool == Some(asked.name.as_str()))
     };
     let old = trace
         .versions
@@ -105,9 +105,10 @@ fn removed_nodes(trace: &Trace) -> BTreeSet<NodeId> {
 }
 
 /// Rejects a solution in which a workload that a PodDisruptionBudget used to protect can lose all its pods to a drain.
-fn check_pdbs_kept(start: &Scenario, plan: &Scenario) -> Option<String> {
-    let is_protected_now =
-        |name: &str| plan.spec.apps.entries().any(|(id, app)| app.name == name && pods_protected_by_pdbs(plan, id) > 0);
+fn check_pdbs_kept(start: &Scenario, scenario: &Scenario) -> Option<String> {
+    let is_protected_now = |name: &str| {
+        scenario.spec.apps.entries().any(|(id, app)| app.name == name && pods_protected_by_pdbs(scenario, id) > 0)
+    };
     let mut apps = start.spec.apps.entries();
     let (_, app) = apps.find(|(id, app)| pods_protected_by_pdbs(start, *id) > 0 && !is_protected_now(&app.name))?;
     let name = &app.name;
@@ -117,19 +118,19 @@ fn check_pdbs_kept(start: &Scenario, plan: &Scenario) -> Option<String> {
 }
 
 /// Returns the number of the workload's pods that its PodDisruptionBudgets keep available.
-fn pods_protected_by_pdbs(plan: &Scenario, app: AppId) -> u32 {
-    let pods = plan.spec.apps[app].replicas;
+fn pods_protected_by_pdbs(scenario: &Scenario, app: AppId) -> u32 {
+    let pods = scenario.spec.apps[app].replicas;
     let asked = |rule| match rule {
         PdbRule::MinAvailable(least) => least.of_rounding_up(pods),
         PdbRule::MaxUnavailable(most) => pods.saturating_sub(most.of_rounding_up(pods)),
     };
-    let budgets = plan.spec.budgets.iter().filter(|budget| budget.apps.contains(&app));
+    let budgets = scenario.spec.budgets.iter().filter(|budget| budget.apps.contains(&app));
     budgets.map(|budget| asked(budget.rule)).max().unwrap_or(0)
 }
 
 /// Rejects a preStop hook that the kubelet would cut short at the end of the termination grace period.
-fn check_prestop_fits_grace(plan: &Scenario) -> Option<String> {
-    let app = plan.spec.apps.iter().find(|app| !app.pre_stop.is_zero() && app.pre_stop >= app.grace)?;
+fn check_prestop_fits_grace(scenario: &Scenario) -> Option<String> {
+    let app = scenario.spec.apps.iter().find(|app| !app.pre_stop.is_zero() && app.pre_stop >= app.grace)?;
     let (name, hook, grace) = (&app.name, app.pre_stop, app.grace);
     Some(format!(
         "the preStop hook of workload {name} ({hook}) must be shorter than its termination grace period ({grace})"

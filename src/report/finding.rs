@@ -46,7 +46,7 @@ pub fn finding(outcome: &Outcome) -> String {
     }
     let at_rest = outcome.upgrade.steps.is_empty().then(|| "no node was upgraded".to_owned());
     let notes = [failed_probes_note(outcome), at_rest, unavailable_workloads_note(outcome)];
-    let beside: String = notes.into_iter().flatten().map(|note| format!("; {note}")).collect();
+    let notes_suffix: String = notes.into_iter().flatten().map(|note| format!("; {note}")).collect();
     match (parts.first(), outcome.reasons.first(), outcome.verdict) {
         (Some(_), ..) => parts.join("; "),
         (None, Some(reason), Verdict::Refuted | Verdict::Undecided) => {
@@ -56,9 +56,9 @@ pub fn finding(outcome: &Outcome) -> String {
         // If the clients sent no requests, say so, because "no requests lost" would be misleading.
         (None, None, Verdict::Refuted) | (None, _, Verdict::Holds) if requests.sent == 0 => {
             let of_clients = if outcome.probes.is_empty() { "" } else { " to workloads" };
-            format!("no requests were sent{of_clients}{beside}")
+            format!("no requests were sent{of_clients}{notes_suffix}")
         }
-        (None, None, Verdict::Refuted) | (None, _, Verdict::Holds) => format!("no requests lost{beside}"),
+        (None, None, Verdict::Refuted) | (None, _, Verdict::Holds) => format!("no requests lost{notes_suffix}"),
     }
 }
 

@@ -55,9 +55,9 @@ pub fn wrap_verbatim(text: &str, room: usize) -> Vec<String> {
     let safe = escaped(text);
     let (safe, words) = (safe.trim_end_matches(' '), safe.trim_matches(' '));
     // Keep the text's leading spaces as its indentation, but use at most half of the line width for them.
-    let margin = (safe.len() - words.len()).min(room / 2);
-    let hanging = (margin + HANGING_INDENT_COLUMNS).min(room / 2);
-    let (mut lines, mut indent, mut rest) = (Vec::new(), margin, words);
+    let first_indent = (safe.len() - words.len()).min(room / 2);
+    let hanging = (first_indent + HANGING_INDENT_COLUMNS).min(room / 2);
+    let (mut lines, mut indent, mut rest) = (Vec::new(), first_indent, words);
     while indent + columns(rest) > room {
         let most = fitting_prefix_len(rest, room - indent);
         let end = if rest[most..].starts_with(' ') { most } else { rest[..most].rfind(' ').unwrap_or(most) };

@@ -29,8 +29,8 @@ const MAX_WORKLOADS_TO_VERIFY_PATCH: usize = 50;
 /// Searches for fixes, writes the requested files and prints the suggested changes.
 pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let source = ScenarioSource::resolve(&options.input, terminal)?;
-    let plan = source.scenario(&options.input)?;
-    terminal.print_warnings(&plan);
+    let scenario = source.scenario(&options.input)?;
+    terminal.print_warnings(&scenario);
     // Fail now, instead of after the slow search for fixes, if the `--apply` or `--patch` output path already exists.
     options.apply.iter().chain(&options.patch).try_for_each(|path| init::check_not_exists(path))?;
     let manifests = source.as_manifests();
@@ -40,26 +40,27 @@ pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &m
         return Err(Failure::with_help("--patch needs Kubernetes manifests, but the input is a scenario", help));
     }
     let progress = StageProgress::new(terminal.shows_progress());
-    let told = |what: &str, done, of| progress.set_stage_progress(what, done, of);
+    let on_progress = |stage_name: &str, done, total| progress.set_stage_progress(stage_name, done, total);
     let stop = terminal.interrupt().flag();
     let jobs = options.jobs.unwrap_or_default() as usize;
     #[expect(clippy::disallowed_methods, reason = "--time-budget is wall-clock time")]
-    let begun = std::time::Instant::now();
-    let over = || options.time_budget.is_some_and(|budget| begun.elapsed() >= budget);
-    let mut work = ExecOptions { jobs, progress: &told, stop, over: &over, journal: &mut NoJournal };
-    let mut question = AdviseOptions::default();
-    question.keep.clone_from(&options.keep);
-    question.faults = options.faults;
+    let started_at = std::time::Instant::now();
+    let over = || options.time_budget.is_some_and(|budget| started_at.elapsed() >= budget);
+    let mut exec_options = ExecOptions { jobs, progress: &on_progress, stop, over: &over, journal: &mut NoJournal };
+    let mut advise_options = AdviseOptions::default();
+    advise_options.keep.clone_from(&options.keep);
+    advise_options.faults = options.faults;
     match options.seeds {
-        Some(seeds) => question.seeds = seeds,
-        None => question.events = Some(DEFAULT_EVENT_BUDGET),
+        Some(seeds) => advise_options.seeds = seeds,
+        None => advise_options.events = Some(DEFAULT_EVENT_BUDGET),
     }
-    let advice = plan.advise_with_exec_options(&question, &mut work)?;
+    let advice = scenario.advise_with_exec_options(&advise_options, &mut exec_options)?;
     let needs_patch = options.patch.is_some() || !advice.changes.is_empty();
-    let patch = manifests.filter(|_| needs_patch).map(|it| patch::patch_from_advice(&advice, &plan, it)).transpose()?;
+    let patch =
+        manifests.filter(|_| needs_patch).map(|it| patch::patch_from_advice(&advice, &scenario, it)).transpose()?;
     let to_verify = manifests.filter(|it| options.patch.is_some() || it.imported.apps <= MAX_WORKLOADS_TO_VERIFY_PATCH);
     let verify = |(patch, manifests)| {
-        patch::simulate_patched_manifests(patch, manifests, &options.input, advice.after.seeds, &mut work)
+        patch::simulate_patched_manifests(patch, manifests, &options.input, advice.after.seeds, &mut exec_options)
     };
     let verified = patch.as_ref().zip(to_verify).map(verify).transpose()?;
     drop(progress);
@@ -94,10 +95,11 @@ fn write_fixes_and_print_advice(
         delivered.into_iter().for_each(|trial| trial.correct(&mut result));
     }
     let page = |terminal: &Terminal| {
-        let look = terminal.color_and_width();
-        let page = advise_text::render_within(&advice, &Style { color: look.color, command: Vec::new() }, look.columns);
+        let style = terminal.color_and_width();
+        let page =
+            advise_text::render_within(&advice, &Style { color: style.color, command: Vec::new() }, style.columns);
         let Some(delivery) = delivery.as_ref().filter(|_| !advice.changes.is_empty()) else { return page };
-        patch_text::headline(delivery, advice.verdict, look) + &page + &patch_text::render(delivery, look)
+        patch_text::headline(delivery, advice.verdict, style) + &page + &patch_text::render(delivery, style)
     };
     let json = AdviceJsonOutput { advice: &result, patch: delivery.as_ref() };
     result::print_result(args, terminal, &json, page, written)?;
@@ -156,8 +158,9 @@ pub(crate) fn suggest_fixes(scenario: &Scenario, seed: u64, events: u64, termina
     if events > SHORT_RUN {
         return Vec::new();
     }
-    let (stop, told) = (terminal.interrupt().flag(), |_: &str, _, _| {});
-    let mut work = ExecOptions { jobs: 1, progress: &told, stop, over: &|| false, journal: &mut NoJournal };
-    let advice = quick_advice(scenario, seed, &mut work).ok().flatten();
+    let (stop, on_progress) = (terminal.interrupt().flag(), |_: &str, _, _| {});
+    let mut exec_options =
+        ExecOptions { jobs: 1, progress: &on_progress, stop, over: &|| false, journal: &mut NoJournal };
+    let advice = quick_advice(scenario, seed, &mut exec_options).ok().flatten();
     advice.map(|advice| advise_text::next(&advice)).unwrap_or_default()
 }

@@ -50,7 +50,7 @@ fn output_width(args: &Args, terminal: &Terminal) -> usize {
 }
 
 fn all_category_listings(columns: usize) -> Vec<CategoryListing> {
-    let category = |kind, name, things| CategoryListing { kind, name, entries: things };
+    let category = |kind, name, entries| CategoryListing { kind, name, entries };
     let strategies = catalog::CATALOG.iter().map(|strategy| ListEntry::from_catalog_entry(strategy.entry, columns));
     let rollouts = delivery::CATALOG.iter().map(|tool| ListEntry::from_catalog_entry(tool.entry, columns));
     let faults = fault::CATALOG.iter().map(|fault| ListEntry::from_catalog_entry(fault.entry, columns));
@@ -82,9 +82,9 @@ fn all_category_listings(columns: usize) -> Vec<CategoryListing> {
 }
 
 pub(crate) fn run_list_command(args: &Args, list: &ListArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
-    let asked = |category: &CategoryListing| list.kind.is_none_or(|kind| kind == category.kind);
+    let is_requested = |category: &CategoryListing| list.kind.is_none_or(|kind| kind == category.kind);
     let columns = output_width(args, terminal);
-    let listed = all_category_listings(columns).into_iter().filter(asked).collect_vec();
+    let listed = all_category_listings(columns).into_iter().filter(is_requested).collect_vec();
     let differences = args.verbose && list.kind == Some(ListCategory::Strategies);
     let page = match args.output {
         OutputFormat::Text if differences => UPGRADE_STRATEGY_DIFFERENCES_TEXT.to_owned(),
@@ -134,20 +134,20 @@ fn categories_as_json(listed: &[CategoryListing]) -> String {
 /// Prints the manual of one strategy, scenario, fault or other entry.
 pub(crate) fn run_show_command(args: &Args, show: &ShowArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let columns = output_width(args, terminal);
-    let mut things = all_category_listings(columns).into_iter().flat_map(|category| category.entries).collect_vec();
+    let mut entries = all_category_listings(columns).into_iter().flat_map(|category| category.entries).collect_vec();
     // `rollproof list` omits scenarios in subdirectories, so also look up the requested name as a scenario.
-    things.extend(scenarios::find_scenario_entry(&show.name, columns));
-    let names = things.iter().map(|thing| thing.name.as_str()).collect_vec();
+    entries.extend(scenarios::find_scenario_entry(&show.name, columns));
+    let names = entries.iter().map(|entry| entry.name.as_str()).collect_vec();
     let name = aliases::resolve_name_or_alias(AliasedArgument::Show, &show.name, &names);
-    let Some(thing) = things.iter().find(|thing| Some(thing.name.as_str()) == name) else {
-        let meant = nearest(&show.name, names).or_else(|| shipped::closest_name(&show.name));
-        return Err(Failure::unknown_name("name", &show.name, &unknown_name_help(meant, "rollproof list")));
+    let Some(entry) = entries.iter().find(|entry| Some(entry.name.as_str()) == name) else {
+        let suggestion = nearest(&show.name, names).or_else(|| shipped::closest_name(&show.name));
+        return Err(Failure::unknown_name("name", &show.name, &unknown_name_help(suggestion, "rollproof list")));
     };
-    print_alias_note(&show.name, &thing.name, terminal);
+    print_alias_note(&show.name, &entry.name, terminal);
     let page = match args.output {
-        OutputFormat::Text => thing.manual_text.clone(),
+        OutputFormat::Text => entry.manual_text.clone(),
         OutputFormat::Json => {
-            let page = json!({ "name": thing.name, "about": thing.summary, "manual": thing.manual_text });
+            let page = json!({ "name": entry.name, "about": entry.summary, "manual": entry.manual_text });
             format!("{page:#}\n")
         }
     };

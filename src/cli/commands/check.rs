@@ -15,26 +15,26 @@ use crate::cli::output::terminal::Terminal;
 
 /// Loads the scenario and prints its static findings or, with `--resolved`, the scenario with all defaults filled in.
 pub(crate) fn run_check_command(args: &Args, check: &CheckArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
-    let plan = load_scenario(&check.input, terminal)?;
-    terminal.print_warnings(&plan);
-    grid::expand(&plan, &GridRequest::default())?;
+    let scenario = load_scenario(&check.input, terminal)?;
+    terminal.print_warnings(&scenario);
+    grid::expand(&scenario, &GridRequest::default())?;
     // Set up a simulation without running it, to check that the pods fit on the nodes. The seed hardly affects this.
-    sim::Simulation::new(&plan, 1, false).map_err(|error| single_run_error_to_failure(&error, 1))?;
+    sim::Simulation::new(&scenario, 1, false).map_err(|error| single_run_error_to_failure(&error, 1))?;
     if check.resolved {
-        terminal.print(scenario::resolved(&plan))?;
+        terminal.print(scenario::resolved(&scenario))?;
     } else if args.output == OutputFormat::Json {
-        let warnings = plan.warnings.messages().collect_vec();
-        let identity = json!({ "name": plan.name, "hash": plan.hash });
-        let findings = checks::all(&plan);
-        let found = json!({
-            "schema": 1, "scenario": identity, "warnings": warnings, "problems": plan.warnings.records(),
+        let warnings = scenario.warnings.messages().collect_vec();
+        let identity = json!({ "name": scenario.name, "hash": scenario.hash });
+        let findings = checks::all(&scenario);
+        let summary = json!({
+            "schema": 1, "scenario": identity, "warnings": warnings, "problems": scenario.warnings.records(),
             "findings": findings,
         });
-        terminal.print(&format!("{found:#}\n"))?;
+        terminal.print(&format!("{summary:#}\n"))?;
     } else {
-        let findings = checks::all(&plan);
-        let found = warning_count_summary(plan.warnings.count(), findings_text::group_similar(&findings).len());
-        terminal.print_line(&format!("{}: {found}", plan.name))?;
+        let findings = checks::all(&scenario);
+        let summary = warning_count_summary(scenario.warnings.count(), findings_text::group_similar(&findings).len());
+        terminal.print_line(&format!("{}: {summary}", scenario.name))?;
         terminal.print(&findings_text::render_within(&findings, terminal.color_and_width().columns))?;
     }
     Ok(Exit::Success)
@@ -43,9 +43,13 @@ pub(crate) fn run_check_command(args: &Args, check: &CheckArgs, terminal: &mut T
 /// Returns the headline of `rollproof check`, which counts the input warnings and the risky settings (findings).
 fn warning_count_summary(warning_count: usize, finding_count: usize) -> String {
     let counts = [(warning_count, "warning"), (finding_count, "finding")];
-    let some = counts.into_iter().filter(|(count, _)| *count > 0);
-    let told = some.map(|(count, thing)| counted(count as u64, thing)).collect_vec();
-    if told.is_empty() { "no problems found".to_owned() } else { format!("valid scenario, with {}", listed(&told)) }
+    let nonzero = counts.into_iter().filter(|(count, _)| *count > 0);
+    let phrases = nonzero.map(|(count, noun)| counted(count as u64, noun)).collect_vec();
+    if phrases.is_empty() {
+        "no problems found".to_owned()
+    } else {
+        format!("valid scenario, with {}", listed(&phrases))
+    }
 }
 
 #[cfg(test)]

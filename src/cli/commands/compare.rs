@@ -56,28 +56,30 @@ pub(crate) fn run_compare_command(
     };
     let (folder, mut journal) = search.open(shards, terminal)?;
     if let Some(part) = flags.shard {
-        let simulate = |work: &mut ExecOptions<'_>| run_shard(&variants, flags.seeds, part, work);
+        let simulate = |exec_options: &mut ExecOptions<'_>| run_shard(&variants, flags.seeds, part, exec_options);
         let runs = with_progress_bar(terminal, flags.jobs, &mut journal, simulate).map_err(search_error_to_failure)?;
-        let plans = std::iter::once(&base).chain(variants.iter().map(|one| &one.plan)).collect_vec();
-        let metadata = ShardMetadata { grid: Some(grid), ..ShardMetadata::new(part, reproduce_command(flags), &plans) };
+        let scenarios = std::iter::once(&base).chain(variants.iter().map(|variant| &variant.plan)).collect_vec();
+        let metadata =
+            ShardMetadata { grid: Some(grid), ..ShardMetadata::new(part, reproduce_command(flags), &scenarios) };
         return shard::finish_shard(&folder?, &metadata, &format!("{runs} runs"), terminal);
     }
-    let mut found = with_progress_bar(terminal, flags.jobs, &mut journal, |work| {
-        base.compare_with_exec_options(&variants, &grid, flags.seeds, flags.confidence, risk.as_ref(), work)
+    let mut comparison = with_progress_bar(terminal, flags.jobs, &mut journal, |exec_options| {
+        base.compare_with_exec_options(&variants, &grid, flags.seeds, flags.confidence, risk.as_ref(), exec_options)
     })?;
-    found.settings.clone_from(&flags.input.overrides);
-    found.command = reproduce_command(flags);
+    comparison.settings.clone_from(&flags.input.overrides);
+    comparison.command = reproduce_command(flags);
     let written = journal.ensure_writes_succeeded().and(folder).and_then(|folder| {
-        write_compare_reports(&folder, &found, flags)?;
+        write_compare_reports(&folder, &comparison, flags)?;
         index::update_results_index(&flags.out)?;
         terminal.print_written_path(folder.path());
         flags.write.iter().for_each(|format| terminal.print_written_path(&folder.path().join(format.file)));
         Ok(())
     });
-    let page =
-        |terminal: &Terminal| compare_text::within(&found, terminal.color_and_width().columns, terminal.uses_color());
-    result::print_result(args, terminal, &found, page, written)?;
-    Ok(found.verdict().into())
+    let page = |terminal: &Terminal| {
+        compare_text::within(&comparison, terminal.color_and_width().columns, terminal.uses_color())
+    };
+    result::print_result(args, terminal, &comparison, page, written)?;
+    Ok(comparison.verdict().into())
 }
 
 /// The options for ranking variants by their risk under one injected fault, or `None` without `--faults 1`.
@@ -107,15 +109,16 @@ fn risk_options(flags: &CompareArgs) -> Result<Option<RiskOptions>, Failure> {
 
 /// Returns one line of JSON with everything that the runs of `rollproof compare` depend on, to identify the command.
 fn comparison_identity_json(base: &Scenario, variants: &[Variant], flags: &CompareArgs) -> String {
-    let plans = variants.iter().map(|variant| (variant.name.as_str(), variant.plan.hash.as_str())).collect_vec();
-    let mut question = json!({
-        "scenario": base.hash, "plans": plans, "seeds": flags.seeds, "confidence": flags.confidence,
+    let names_and_hashes =
+        variants.iter().map(|variant| (variant.name.as_str(), variant.plan.hash.as_str())).collect_vec();
+    let mut identity = json!({
+        "scenario": base.hash, "plans": names_and_hashes, "seeds": flags.seeds, "confidence": flags.confidence,
         "model": MODEL_VERSION, "program": env!("CARGO_PKG_VERSION"),
     });
     if flags.faults > 0 {
-        question["risk"] = json!([flags.kinds, flags.invariants, flags.bound, flags.mtbf.map(|mtbf| mtbf.as_nanos())]);
+        identity["risk"] = json!([flags.kinds, flags.invariants, flags.bound, flags.mtbf.map(|mtbf| mtbf.as_nanos())]);
     }
-    question.to_string()
+    identity.to_string()
 }
 
 fn reproduce_command(flags: &CompareArgs) -> Vec<String> {
@@ -148,37 +151,40 @@ fn load_variants(flags: &CompareArgs, terminal: &Terminal) -> Result<ScenarioAnd
     (request.strategies, request.vary, request.load) = (flags.strategies.clone(), flags.vary.clone(), flags.input.load);
     // Ignore `--strategy` if `--strategies` is given.
     let strategy = flags.input.strategy.clone().filter(|_| flags.strategies.is_empty());
-    let mut plan = ScenarioArgs { load: None, strategy, ..flags.input.clone() };
+    // Leave `--load` out of the base scenario, because it scales the request rates of each compared scenario.
+    let mut base_args = ScenarioArgs { load: None, strategy, ..flags.input.clone() };
     // Compare the `--runbook` files with each other. The exception is a single runbook with `--vary` and no
     // `--strategies`, which is used for all the compared scenarios.
-    if !flags.strategies.is_empty() || plan.runbook.len() > 1 || flags.vary.is_empty() {
+    if !flags.strategies.is_empty() || base_args.runbook.len() > 1 || flags.vary.is_empty() {
         request.runbooks =
-            plan.runbook.drain(..).map(|path| runbook::read_file_or_builtin(&path)).collect::<Result<_, _>>()?;
+            base_args.runbook.drain(..).map(|path| runbook::read_file_or_builtin(&path)).collect::<Result<_, _>>()?;
         request.strategies.retain(|name| request.runbooks.is_empty() || name != RUNBOOK_STRATEGY.entry.name);
     }
-    let base = source.scenario(&plan).or_else(|failure| {
+    let base = source.scenario(&base_args).or_else(|failure| {
         // Loading failed, so retry without the `--set strategy.*` overrides. They may be valid only for the strategies
         // that are being compared.
-        (request.strategy_settings, plan.overrides) =
-            plan.overrides.drain(..).partition(|it| is_strategy_setting_override(it));
+        (request.strategy_settings, base_args.overrides) =
+            base_args.overrides.drain(..).partition(|it| is_strategy_setting_override(it));
         match request.strategy_settings.is_empty() {
             true => Err(failure),
-            false => source.scenario(&plan).map_err(|other| if flags.strategies.is_empty() { failure } else { other }),
+            false => {
+                source.scenario(&base_args).map_err(|other| if flags.strategies.is_empty() { failure } else { other })
+            }
         }
     })?;
     if request.strategies.is_empty() && request.runbooks.len() == 1 {
         request.strategies.push(base.strategy.name().to_owned());
     }
-    let (grid, plans) = grid::expand(&base, &request)?;
-    if plans.len() < 2 {
+    let (grid, scenarios) = grid::expand(&base, &request)?;
+    if scenarios.len() < 2 {
         let help = "choose what to compare with --strategies kops,gke-surge, with --vary app.web.replicas=2,4, or \
                     with [[variant]] tables in the scenario";
         return Err(Failure::with_help("`compare` needs at least two variants", help));
     }
     let variants =
-        grid.cells.iter().zip(plans).map(|(cell, plan)| Variant { name: cell.name.clone(), plan }).collect_vec();
+        grid.cells.iter().zip(scenarios).map(|(cell, plan)| Variant { name: cell.name.clone(), plan }).collect_vec();
     let base = match flags.input.load {
-        Some(_) => source.scenario(&ScenarioArgs { load: flags.input.load, ..plan })?,
+        Some(_) => source.scenario(&ScenarioArgs { load: flags.input.load, ..base_args })?,
         None => base,
     };
     Ok(ScenarioAndVariants { base, grid, variants })
@@ -191,12 +197,13 @@ fn is_strategy_setting_override(override_text: &str) -> bool {
 }
 
 fn variants_recorded_in_shards(shards: &MergedShards<RunMetrics>) -> Result<ScenarioAndVariants, Failure> {
-    let (base, plans) = shards.base_scenario_and_variants()?;
+    let (base, scenarios) = shards.base_scenario_and_variants()?;
     // Parse the JSON request saved by the `--shard` processes, because older releases store the names of the compared
     // scenarios only there.
-    let question: serde_json::Value = serde_json::from_str(&shards.request_key).unwrap_or_default();
-    let name = |index: usize| question["plans"][index][0].as_str().unwrap_or_default().to_owned();
-    let variants = plans.iter().enumerate().map(|(index, plan)| Variant { name: name(index), plan: plan.clone() });
+    let saved_request: serde_json::Value = serde_json::from_str(&shards.request_key).unwrap_or_default();
+    let name = |index: usize| saved_request["plans"][index][0].as_str().unwrap_or_default().to_owned();
+    let variants =
+        scenarios.iter().enumerate().map(|(index, scenario)| Variant { name: name(index), plan: scenario.clone() });
     Ok(ScenarioAndVariants { base, grid: shards.grid.clone().unwrap_or_default(), variants: variants.collect_vec() })
 }
 

@@ -25,18 +25,19 @@ pub(crate) fn run_explain_command(
     let result_file = folder.join("result.json");
     let text = read_text(&result_file).map_err(|why| invalid_result_error(&result_file, &why))?;
     let invalid = |why: &str| invalid_result_error(&folder, why);
-    let found: Json = serde_json::from_str(&text).map_err(|error| invalid(&error.to_string()))?;
-    let (file, at) = match found.get("counterexample") {
-        Some(Json::Object(_)) => ("counterexample.toml", &found["counterexample"]),
+    let saved_result: Json = serde_json::from_str(&text).map_err(|error| invalid(&error.to_string()))?;
+    let (file, at) = match saved_result.get("counterexample") {
+        Some(Json::Object(_)) => ("counterexample.toml", &saved_result["counterexample"]),
         Some(_) => return Err(invalid("this proof found no counterexample, so there is no failure to explain")),
-        None => ("scenario.toml", &found),
+        None => ("scenario.toml", &saved_result),
     };
     let (Some(seed), Some(digest)) = (at["seed"].as_u64(), at["digest"].as_str()) else {
         return Err(invalid("result.json lacks the `seed` or `digest` field needed to replay the run"));
     };
-    let plan = scenario::load(&folder.join(file), &[], None)?;
-    let watch = sim::RunOptions { trace: true, progress: None, stop: Some(terminal.interrupt().flag()) };
-    let finished = review::run(&plan, seed, watch).map_err(|error| single_run_error_to_failure(&error, seed))?;
+    let scenario = scenario::load(&folder.join(file), &[], None)?;
+    let run_options = sim::RunOptions { trace: true, progress: None, stop: Some(terminal.interrupt().flag()) };
+    let finished =
+        review::run(&scenario, seed, run_options).map_err(|error| single_run_error_to_failure(&error, seed))?;
     if finished.outcome.digest != digest {
         let help = "the result was created by a different version of rollproof; run the scenario again";
         let replayed = &finished.outcome.digest;

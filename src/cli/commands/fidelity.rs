@@ -43,21 +43,22 @@ pub(crate) fn run_fidelity_command(
     }
     let progress = CountProgress::new("simulating", terminal.shows_progress());
     let jobs = options.jobs.unwrap_or_default() as usize;
-    let told = |done, of| progress.set_progress(done, of);
+    let on_progress = |done, total| progress.set_progress(done, total);
     let stop = Some(terminal.interrupt().flag());
-    let work = FidelityOptions { seeds: options.seeds, jobs, progress: &told, stop };
+    let fidelity_options = FidelityOptions { seeds: options.seeds, jobs, progress: &on_progress, stop };
     // Check the simulator against its built-in published cases too, unless `--measured` or `--only` is given.
-    let public = options.measured.is_empty() && options.only.is_none();
-    let found = fidelity::compare(&cases, public, work).map_err(simulation_error_to_cli_failure)?;
+    let includes_published_cases = options.measured.is_empty() && options.only.is_none();
+    let fidelity_report = fidelity::compare(&cases, includes_published_cases, fidelity_options)
+        .map_err(simulation_error_to_cli_failure)?;
     drop(progress);
     let written = OutputDir::create_subdir(&options.out, "fidelity").and_then(|folder| {
-        write_fidelity_files(&folder, &found)?;
+        write_fidelity_files(&folder, &fidelity_report)?;
         terminal.print_written_path(folder.path());
         Ok(())
     });
-    let page = |on: &Terminal| fidelity_text::render(&found, on.color_and_width());
-    result::print_result(args, terminal, &found, page, written)?;
-    Ok(match (found.fits, found.rows.judged) {
+    let page = |on: &Terminal| fidelity_text::render(&fidelity_report, on.color_and_width());
+    result::print_result(args, terminal, &fidelity_report, page, written)?;
+    Ok(match (fidelity_report.fits, fidelity_report.rows.judged) {
         (true, _) => Exit::Success,
         (false, 0) => Exit::Inconclusive,
         (false, _) => Exit::CheckFailed,
@@ -67,9 +68,9 @@ pub(crate) fn run_fidelity_command(
 /// Reads the measurements in `files`, or the built-in ones if `files` is empty.
 fn read_measurements(files: &[std::path::PathBuf]) -> Result<Vec<Measurement>, MeasurementErrors> {
     let given = files.iter().map(|path| (path.to_string_lossy().into_owned(), read_file(path)));
-    let own = fidelity::bundled().map(|(name, text)| (name.to_owned(), Ok(text.to_owned())));
+    let bundled = fidelity::bundled().map(|(name, text)| (name.to_owned(), Ok(text.to_owned())));
     let texts: Vec<(String, Result<String, MeasurementError>)> =
-        if files.is_empty() { own.collect_vec() } else { given.collect_vec() };
+        if files.is_empty() { bundled.collect_vec() } else { given.collect_vec() };
     let (mut lines, mut problems) = (Vec::new(), Vec::new());
     for (name, text) in texts {
         match text.map_err(|problem| MeasurementErrors(vec![problem])).and_then(|text| read(&name, &text)) {

@@ -27,9 +27,9 @@ pub(crate) fn run_import_command(args: &Args, flags: &ImportArgs, terminal: &mut
     }
     // Validate the imported scenario only after printing it, so that the user can see the lines that errors refer to.
     let parsed = scenario::parse("<imported>", &imported.scenario, &[], None);
-    terminal.print_warnings(&parsed.map_err(|refused| Failure::Input(format!("{refused:#}")))?);
-    let doubtful = imported.counts.guessed + imported.counts.lost + imported.messages.len();
-    if flags.strict && doubtful > 0 {
+    terminal.print_warnings(&parsed.map_err(|error| Failure::Input(format!("{error:#}")))?);
+    let uncertain_count = imported.counts.guessed + imported.counts.lost + imported.messages.len();
+    if flags.strict && uncertain_count > 0 {
         terminal
             .print_note("--strict failed: the import has warnings, assumed values or fields that are not simulated");
         return Ok(Exit::CheckFailed);

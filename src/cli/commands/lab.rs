@@ -66,8 +66,8 @@ fn grade_student_dir(
         Some(other) => LabGrade::GoalMissed(format!("this directory holds lab {other}, not lab {}", lab.id()).into()),
         None => {
             print_grading_notes(dir, &lab, lab_argument.is_none(), terminal);
-            let work = student_dir::read_submission(dir, &lab)?;
-            LabGrader::with_counterexamples(terminal.interrupt().flag()).grade(&lab, &work)?
+            let submission = student_dir::read_submission(dir, &lab)?;
+            LabGrader::with_counterexamples(terminal.interrupt().flag()).grade(&lab, &submission)?
         }
     };
     terminal.print(&match format {
@@ -88,8 +88,9 @@ fn print_grading_notes(dir: &Path, lab: &LabDefinition, is_lab_from_dir: bool, t
     if let Some(folder) = lab.folder.as_ref().filter(|_| is_lab_from_dir) {
         terminal.print_note(&format!("note: checking against {}", escaped_path(folder)));
     }
-    let named = lab_folder::file_name(dir).strip_prefix("lab-").and_then(|number| number.parse::<usize>().ok());
-    if is_lab_from_dir && named.zip(lab.number).is_some_and(|(named, number)| named != number) {
+    let number_in_dir_name =
+        lab_folder::file_name(dir).strip_prefix("lab-").and_then(|number| number.parse::<usize>().ok());
+    if is_lab_from_dir && number_in_dir_name.zip(lab.number).is_some_and(|(named, number)| named != number) {
         terminal
             .print_note(&format!("note: despite its name, this directory holds lab {}; grade it with --lab", lab.id()));
     }
@@ -106,13 +107,15 @@ fn show_hint(
         return Err(lab_folder::path_error(dir, &format!("holds lab {}", escaped(&other)), "omit --lab"));
     }
     // Choose the lab's next hint, or its last hint again if the student has seen them all.
-    let total = lab.hints.len();
-    let number = (student_dir::hints_used(dir, &lab) + 1).min(total);
+    let hint_count = lab.hints.len();
+    let number = (student_dir::hints_used(dir, &lab) + 1).min(hint_count);
     let hint = number.checked_sub(1).map(|index| lab_text::hint_with_edits(&lab.hints[index]));
     terminal.print(&match (format, &hint) {
-        (OutputFormat::Text, Some(text)) => lab_text::hint((number, total), text, terminal.color_and_width()),
+        (OutputFormat::Text, Some(text)) => lab_text::hint((number, hint_count), text, terminal.color_and_width()),
         (OutputFormat::Text, None) => "This lab has no hints.\n".to_owned(),
-        (OutputFormat::Json, _) => json::render(&lab_json::hint((number, total), hint.as_deref().unwrap_or_default())),
+        (OutputFormat::Json, _) => {
+            json::render(&lab_json::hint((number, hint_count), hint.as_deref().unwrap_or_default()))
+        }
     })?;
     OutputDir::from_path_unchecked(dir).write(LAB_HINT_COUNT_FILE, format!("{number}\n").as_bytes())
 }

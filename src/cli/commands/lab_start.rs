@@ -87,7 +87,8 @@ fn plan_student_dir_setup(dir: PathBuf, lab: &LabDefinition) -> Result<StudentDi
         .extend((!lab.is_first_edition).then(|| (LAB_ID_FILE.to_owned(), ClaimedLabIdentity::id_file_text_for(&lab))));
     let has_same_readme =
         || lab_folder::read_lab_file(&dir.join(README_FILE), "").ok().as_ref() == missing.get(README_FILE);
-    // A directory whose README is this lab's README was already started, even if its `lab.id` file is missing.
+    // If the student has already started this lab here, write only the files that are missing. An identical README
+    // shows this even if the `lab.id` file was deleted.
     if is_resumed || has_same_readme() {
         missing.retain(|name, _| !path_is_taken(&dir.join(name)));
     } else {

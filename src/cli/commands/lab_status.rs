@@ -46,11 +46,11 @@ pub(super) fn print_class_progress(
     let labs =
         lab_folder::all_or_errors(arguments.iter().map(|argument| lab_folder::labs_named_by(argument)))?.concat();
     lab_folder::ensure_distinct_lab_names(&labs)?;
-    let found = find_student_submissions(dir)?;
+    let submissions = find_student_submissions(dir)?;
     let bar = CountProgress::new("checking lab directories", terminal.shows_progress());
     let mut grader = LabGrader::without_explanations(terminal.interrupt().flag());
     let mut rows = Vec::new();
-    for one in &found {
+    for one in &submissions {
         rows.push(match one {
             SubmissionSearchResult::LabDir(folder) => {
                 grade_into_status_row(ungraded_status_row(dir, folder), folder, &labs, &mut grader)?
@@ -59,7 +59,7 @@ pub(super) fn print_class_progress(
                 StudentProgressRow { problem: Some(problem.clone()), ..ungraded_status_row(dir, path) }
             }
         });
-        bar.set_progress(rows.len() as u64, found.len() as u64);
+        bar.set_progress(rows.len() as u64, submissions.len() as u64);
     }
     drop(bar);
     rows.dyn_sort_by(Ord::cmp);
@@ -75,18 +75,18 @@ fn find_student_submissions(class_dir: &Path) -> Result<Vec<SubmissionSearchResu
     if ClaimedLabIdentity::read(class_dir).is_ok_and(|claim| claim.is_some()) {
         return Ok(vec![SubmissionSearchResult::LabDir(class_dir.to_owned())]);
     }
-    let mut found = Vec::new();
+    let mut submissions = Vec::new();
     for path in sorted_visible_paths(class_dir)?.into_iter().filter(|path| !is_results_or_teacher_folder(path)) {
-        let before = found.len();
-        collect_submissions_under(&path, MAX_LAB_SEARCH_DEPTH, &mut BTreeSet::new(), &mut found);
-        if found.len() == before && path.is_dir() {
-            found.push(SubmissionSearchResult::Ungradable(path, "no lab found".to_owned()));
+        let before = submissions.len();
+        collect_submissions_under(&path, MAX_LAB_SEARCH_DEPTH, &mut BTreeSet::new(), &mut submissions);
+        if submissions.len() == before && path.is_dir() {
+            submissions.push(SubmissionSearchResult::Ungradable(path, "no lab found".to_owned()));
         }
     }
     if looks_like_lab(class_dir) {
-        found.push(SubmissionSearchResult::LabDir(class_dir.to_owned()));
+        submissions.push(SubmissionSearchResult::LabDir(class_dir.to_owned()));
     }
-    Ok(found)
+    Ok(submissions)
 }
 
 /// Finds students' lab exercises up to `depth_left` levels below `path`. `visited` prevents repeats through symlinks.
@@ -94,12 +94,12 @@ fn collect_submissions_under(
     path: &Path,
     depth_left: usize,
     visited: &mut BTreeSet<PathBuf>,
-    found: &mut Vec<SubmissionSearchResult>,
+    submissions: &mut Vec<SubmissionSearchResult>,
 ) {
     if !path.is_dir() {
         let is_archive = |extension: &&str| path.extension().is_some_and(|it| it.eq_ignore_ascii_case(extension));
         if ARCHIVE_EXTENSIONS.iter().any(is_archive) {
-            found.push(SubmissionSearchResult::Ungradable(path.to_owned(), "extract this archive".to_owned()));
+            submissions.push(SubmissionSearchResult::Ungradable(path.to_owned(), "extract this archive".to_owned()));
         }
         return;
     }
@@ -107,17 +107,17 @@ fn collect_submissions_under(
         return;
     }
     if looks_like_lab(path) {
-        found.push(SubmissionSearchResult::LabDir(path.to_owned()));
+        submissions.push(SubmissionSearchResult::LabDir(path.to_owned()));
     }
     let Ok(inside) = sorted_visible_paths(path) else {
-        return found
+        return submissions
             .push(SubmissionSearchResult::Ungradable(path.to_owned(), "this directory cannot be read".to_owned()));
     };
     for inner in inside.iter().filter(|inner| !is_results_or_teacher_folder(inner)) {
         match depth_left.checked_sub(1) {
-            Some(depth_left) => collect_submissions_under(inner, depth_left, visited, found),
+            Some(depth_left) => collect_submissions_under(inner, depth_left, visited, submissions),
             None if inner.is_dir() => {
-                found.push(SubmissionSearchResult::Ungradable(inner.clone(), "nested too deeply".to_owned()))
+                submissions.push(SubmissionSearchResult::Ungradable(inner.clone(), "nested too deeply".to_owned()))
             }
             None => {}
         }

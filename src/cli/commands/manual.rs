@@ -17,13 +17,13 @@ pub(crate) fn print_completion_script(shell: Shell, terminal: &mut Terminal) -> 
 }
 
 pub(crate) fn print_man_page(subcommand: Option<&str>, terminal: &mut Terminal) -> Result<Exit, Failure> {
-    let mut all = Args::command();
+    let mut root_command = Args::command();
     // clap's `build` copies the global options into each subcommand, so that their manual pages list them.
-    all.build();
+    root_command.build();
     let command = match subcommand {
-        None => all,
-        Some(name) => all.find_subcommand(name).cloned().ok_or_else(|| {
-            let names = all.get_subcommands().map(clap::Command::get_name).collect_vec();
+        None => root_command,
+        Some(name) => root_command.find_subcommand(name).cloned().ok_or_else(|| {
+            let names = root_command.get_subcommands().map(clap::Command::get_name).collect_vec();
             Failure::unknown_name("command", name, &format!("valid commands: {}", names.join(", ")))
         })?,
     };

@@ -49,9 +49,9 @@ pub(crate) fn run_merge_command(args: &Args, options: &MergeArgs, terminal: &mut
 /// command that runs the first of them.
 fn missing_shards_error(parts: &[CompletedShard]) -> Option<String> {
     let first = parts.first()?;
-    let there = parts.iter().map(|part| part.metadata.part).collect_set();
+    let present = parts.iter().map(|part| part.metadata.part).collect_set();
     let missing =
-        (1..=first.metadata.of).filter(|part| !there.contains(part)).map(|part| part.to_string()).collect_vec();
+        (1..=first.metadata.of).filter(|part| !present.contains(part)).map(|part| part.to_string()).collect_vec();
     let shard = format!("{}/{}", missing.first()?, first.metadata.of);
     let out = first.folder.ancestors().nth(2).filter(|out| *out != Path::new("")).unwrap_or(Path::new("."));
     let more = ["--shard", &shard, "--out", &out.to_string_lossy()].map(str::to_owned);

@@ -53,12 +53,13 @@ pub(crate) fn simulate_patched_manifests(
     let mut scenario_args = scenario_args.clone();
     // Drop the `--set` overrides of keys that the manifest patch changes, because they would override the patched
     // values.
-    let is_patched =
-        |set: &String| set.split_once('=').is_some_and(|(path, _)| patch.included.iter().any(|it| it == path.trim()));
-    scenario_args.overrides.retain(|set| !is_patched(set));
+    let is_patched = |assignment: &String| {
+        assignment.split_once('=').is_some_and(|(path, _)| patch.included.iter().any(|it| it == path.trim()))
+    };
+    scenario_args.overrides.retain(|assignment| !is_patched(assignment));
     // Set the `--accept` ids aside while the patched manifests are loaded. Each id names an unsimulated part of the
     // manifests, and loading would reject it if the patch removed that part.
-    let accept = std::mem::take(&mut scenario_args.accept);
+    let accepted_ids = std::mem::take(&mut scenario_args.accept);
     let source = ScenarioSource::Manifests(Box::new(ImportedManifests {
         imported,
         files: Default::default(),
@@ -66,8 +67,8 @@ pub(crate) fn simulate_patched_manifests(
     }));
     let patched = source.scenario(&scenario_args).map_err(|it| patched_manifest_import_error(&it))?;
     let still_open = |id: &String| patched.gaps.iter().any(|gap| gap.id == *id);
-    let accept = accept.into_iter().filter(still_open).collect_vec();
-    let patched = patched.accepting(&accept).map_err(|it| patched_manifest_import_error(&it))?;
+    let accepted_ids = accepted_ids.into_iter().filter(still_open).collect_vec();
+    let patched = patched.accepting(&accepted_ids).map_err(|it| patched_manifest_import_error(&it))?;
     patch.verify(&patched, seeds, work).map_err(search_error_to_failure)
 }
 
@@ -185,10 +186,11 @@ fn steps_to_patch_kustomization(directory: &Path, patch_dir: &Path, is_rendered:
 /// Returns the steps that create a kustomization in the working directory. `None` if one exists already, if there are
 /// too many files to list, or if kustomize could not load all the files from there.
 fn steps_to_create_kustomization(sources: &[String], patch_dir: &Path) -> Option<PatchProcedure> {
-    let here = Path::new(".").canonicalize().ok()?;
+    let current_dir = Path::new(".").canonicalize().ok()?;
     let local = |name: &String| {
-        let path = Path::new(name).canonicalize().ok()?.strip_prefix(&here).ok()?.to_str()?.to_owned();
-        // kustomize's `--resources` takes a comma-separated list of patterns, so reject paths with commas or wildcards.
+        let path = Path::new(name).canonicalize().ok()?.strip_prefix(&current_dir).ok()?.to_str()?.to_owned();
+        // Reject a path with commas or wildcards, because `kustomize create --resources` takes a comma-separated list
+        // of glob patterns.
         (!path.contains([',', '*', '?', '['])).then_some(path)
     };
     if sources.len() > MAX_FILES_IN_PRINTED_COMMAND
@@ -199,7 +201,7 @@ fn steps_to_create_kustomization(sources: &[String], patch_dir: &Path) -> Option
     let resources = sources.iter().map(local).collect::<Option<Vec<_>>>()?.join(",");
     let commands = vec![
         command_words("kustomize create --resources", [Path::new(&resources)]),
-        command_words("kustomize edit add component", [&relative_path(&patch_dir.canonicalize().ok()?, &here)]),
+        command_words("kustomize edit add component", [&relative_path(&patch_dir.canonicalize().ok()?, &current_dir)]),
         command_words("kubectl apply -k .", []),
     ];
     Some(PatchProcedure::new("Apply your manifests with the patch:", commands))

@@ -47,52 +47,53 @@ pub(crate) fn run_prove_command(
     merged_shards: Option<MergedShards<StoredRunBatch>>,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
-    let ask = proof_request_from_flags(options)?;
-    let plan = match &merged_shards {
+    let prove_options = proof_request_from_flags(options)?;
+    let scenario = match &merged_shards {
         Some(merged_shards) => merged_shards.base_scenario_and_variants()?.0,
         None => load_scenario(&options.input, terminal)?,
     };
-    terminal.print_warnings(&plan);
-    baseline::check_baseline_usable(options, &plan, &ask)?;
+    terminal.print_warnings(&scenario);
+    baseline::check_baseline_usable(options, &scenario, &prove_options)?;
     // Search all faults instead of trying a sample first if `--full-search`, `--baseline` or `--shard` results are
     // used. A baseline must list every failure, and shards split a full search.
-    let is_full = options.full_search || options.baseline.is_some() || merged_shards.is_some();
-    let screening = if is_full { FaultSampleScreening::Disabled } else { FaultSampleScreening::Allowed };
+    let is_full_search = options.full_search || options.baseline.is_some() || merged_shards.is_some();
+    let screening = if is_full_search { FaultSampleScreening::Disabled } else { FaultSampleScreening::Allowed };
     let search = ResumableSearch {
         command: "prove",
-        request_key: &proof_identity_json(&plan, &ask, search_mode_from_flags(options)),
-        scenario: &plan,
+        request_key: &proof_identity_json(&scenario, &prove_options, search_mode_from_flags(options)),
+        scenario: &scenario,
         out: &options.out,
         shard: options.shard,
         resume_note: "resuming an earlier proof; batches of runs already completed",
     };
     let (folder, mut journal) = search.open(merged_shards, terminal)?;
     let folder = folder.and_then(|folder| {
-        folder.write(source::SAVED_SCENARIO_FILE, scenario::document(&plan).as_bytes()).map(|()| folder)
+        folder.write(source::SAVED_SCENARIO_FILE, scenario::document(&scenario).as_bytes()).map(|()| folder)
     });
-    let mut proof = run_proof_search(&plan, &ask, options, screening, terminal, &mut journal)?;
+    let mut proof = run_proof_search(&scenario, &prove_options, options, screening, terminal, &mut journal)?;
     if let Some(part) = options.shard {
         let words = prove_command_line(&source::input_and_override_args(&options.input), options);
         let done = format!("{} batches of runs", proof.batches.len());
-        return shard::finish_shard(&folder?, &shard::ShardMetadata::new(part, words, &[&plan]), &done, terminal);
+        return shard::finish_shard(&folder?, &shard::ShardMetadata::new(part, words, &[&scenario]), &done, terminal);
     }
     if let Some(mtbf) = options.mtbf {
         proof.risks.assume(FailureRate::MtbfS(mtbf.as_secs_f64()));
     }
     // Suggest fixes only for a counterexample without injected faults, because a fix would otherwise depend on the
     // fault.
-    if let Some(found) = proof.counterexample.as_ref().filter(|found| found.faults == 0) {
+    if let Some(counterexample) = proof.counterexample.as_ref().filter(|counterexample| counterexample.faults == 0) {
         let tally = &proof.stages[0].tally;
-        let of_one = tally.events / tally.runs.max(1);
-        proof.next = advise::suggest_fixes(&plan, found.plans_own.seed, of_one, terminal);
+        let events_per_run = tally.events / tally.runs.max(1);
+        proof.next = advise::suggest_fixes(&scenario, counterexample.plans_own.seed, events_per_run, terminal);
     }
     let written = journal
         .ensure_writes_succeeded()
         .and(folder)
-        .and_then(|folder| write_result_dir(&folder, &plan, &ask, options, &proof, terminal));
+        .and_then(|folder| write_result_dir(&folder, &scenario, &prove_options, options, &proof, terminal));
     let style = Style { color: terminal.uses_color(), command: written.clone().unwrap_or_default() };
-    let judge = if options.update_baseline { baseline::update_baseline } else { baseline::compare_with_baseline };
-    let judged = written.and_then(|_| options.baseline.as_ref().map(|file| judge(file, &proof)).transpose());
+    let apply_baseline =
+        if options.update_baseline { baseline::update_baseline } else { baseline::compare_with_baseline };
+    let judged = written.and_then(|_| options.baseline.as_ref().map(|file| apply_baseline(file, &proof)).transpose());
     let page = |on: &Terminal| prove_text::render_within(&proof, &style, on.color_and_width().columns);
     result::print_result(args, terminal, &proof, page, judged.as_ref().map(drop).map_err(Failure::clone))?;
     let Some(judged) = judged? else { return Ok(proof.verdict.into()) };
@@ -145,7 +146,7 @@ pub(crate) fn parse_invariant_names(names: &[String]) -> Result<Option<Vec<&'sta
 }
 
 fn proof_request_from_flags(options: &ProveArgs) -> Result<ProveOptions, Failure> {
-    let ask = ProveOptions {
+    let prove_options = ProveOptions {
         faults: options.faults,
         kinds: parse_fault_kinds(&options.kinds)?,
         laws: parse_invariant_names(&options.laws)?,
@@ -155,9 +156,9 @@ fn proof_request_from_flags(options: &ProveArgs) -> Result<ProveOptions, Failure
         statics: !options.no_static,
         faults_per_hour: options.faults_per_hour,
     };
-    match ask.mistake() {
+    match prove_options.mistake() {
         Some(mistake) => Err(Failure::Input(format!("error: {mistake}"))),
-        None => Ok(ask),
+        None => Ok(prove_options),
     }
 }
 
@@ -204,13 +205,14 @@ fn run_proof_search(
 ) -> Result<Proof, Failure> {
     let progress = StageProgress::new(terminal.shows_progress());
     let stages = ProofProgressTotals::for_proof(request);
-    let told = |what: &str, done, of| {
-        let (what, done, of) = stages.progress_with_expected_run_total(what, done, of);
-        progress.set_stage_progress(what, done, of);
+    let on_progress = |stage_name: &str, done, total| {
+        let (stage_name, done, total) = stages.progress_with_expected_run_total(stage_name, done, total);
+        progress.set_stage_progress(stage_name, done, total);
     };
     let journal = &mut RefutationNotifyingJournal { journal, progress_bar: &progress };
-    let (begun, interrupt) = (Instant::now(), terminal.interrupt());
-    let over = || !interrupt.is_set() && options.time_budget.is_some_and(|budget| begun.elapsed() >= budget);
+    let (started_at, interrupt) = (Instant::now(), terminal.interrupt());
+    let is_over_budget =
+        || !interrupt.is_set() && options.time_budget.is_some_and(|budget| started_at.elapsed() >= budget);
     let jobs = options.jobs.unwrap_or_default() as usize;
     let (stop, done) = (AtomicBool::new(false), AtomicBool::new(false));
     std::thread::scope(|scope| {
@@ -218,20 +220,21 @@ fn run_proof_search(
         // flag.
         scope.spawn(|| {
             while !done.load(Ordering::Relaxed) {
-                stop.fetch_or(interrupt.is_set() || over(), Ordering::Relaxed);
+                stop.fetch_or(interrupt.is_set() || is_over_budget(), Ordering::Relaxed);
                 std::thread::sleep(STOP_POLL_INTERVAL);
             }
         });
         let _watched = SetOnDrop(&done);
-        let mut work = ExecOptions { jobs, progress: &told, stop: &stop, over: &over, journal };
-        scenario.prove_with_exec_options(request, search_mode_from_flags(options), screening, &mut work).map_err(
-            |error| match error {
+        let mut exec_options =
+            ExecOptions { jobs, progress: &on_progress, stop: &stop, over: &is_over_budget, journal };
+        scenario
+            .prove_with_exec_options(request, search_mode_from_flags(options), screening, &mut exec_options)
+            .map_err(|error| match error {
                 SearchError::Failed(SearchFailure::Stopped) => {
                     Failure::Interrupted("progress is saved; run the same command again to resume the proof".to_owned())
                 }
                 SearchError::Failed(_) | SearchError::Mistaken(_) => error.into(),
-            },
-        )
+            })
     })
 }
 

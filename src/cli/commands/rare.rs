@@ -13,15 +13,15 @@ use crate::cli::output::terminal::Terminal;
 
 /// Estimates the probability of the requested failure and prints the result.
 pub(crate) fn estimate_rare_failure(args: &Args, options: &RareArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
-    let plan = load_scenario(&options.input, terminal)?;
-    terminal.print_warnings(&plan);
-    if let Some(gap) = plan.gaps.iter().find(|gap| !gap.accepted) {
+    let scenario = load_scenario(&options.input, terminal)?;
+    terminal.print_warnings(&scenario);
+    if let Some(gap) = scenario.gaps.iter().find(|gap| !gap.accepted) {
         return Err(Failure::Inconclusive(format!(
             "part of the input is not simulated: {}; fix it, or ignore it with --accept {}",
             gap.message, gap.id
         )));
     }
-    let distance = RareEvent::named(&options.of, &plan).map_err(|none| {
+    let distance = RareEvent::named(&options.of, &scenario).map_err(|none| {
         let help = match &none {
             RareEventError::Unknown { nearest: Some(meant), .. } => format!("did you mean `{}`?", escaped(meant)),
             RareEventError::Unknown { nearest: None, .. } => {
@@ -33,15 +33,16 @@ pub(crate) fn estimate_rare_failure(args: &Args, options: &RareArgs, terminal: &
         };
         Failure::with_help(&escaped(&none.to_string()), &help)
     })?;
-    if !has_rates(&plan) {
+    if !has_rates(&scenario) {
         let help = "add a [[fault]] with a mean time between failures, such as target = \"each\", every = \"90d\"";
         let message = "`rare` needs a randomly recurring fault, but no fault in this scenario sets `every`";
         return Err(Failure::with_help(message, help));
     }
     let RareArgs { effort, replicates, confidence, bound, .. } = *options;
-    let ask = RareEventOptions { distance, effort, replicates, confidence, bound };
-    let estimated = with_progress_bar(terminal, options.jobs, &mut NoJournal, |work| estimate(&plan, &ask, work))
-        .map_err(search_error_to_failure)?;
+    let rare_options = RareEventOptions { distance, effort, replicates, confidence, bound };
+    let estimated =
+        with_progress_bar(terminal, options.jobs, &mut NoJournal, |work| estimate(&scenario, &rare_options, work))
+            .map_err(search_error_to_failure)?;
     match args.output {
         OutputFormat::Json => terminal.print(&json::render(&estimated))?,
         OutputFormat::Text => {

@@ -26,14 +26,19 @@ pub(crate) fn simulate_and_report_one_seed(
     run: &RunArgs,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
-    let plan = load_scenario(&run.input, terminal)?;
-    terminal.print_warnings(&plan);
+    let scenario = load_scenario(&run.input, terminal)?;
+    terminal.print_warnings(&scenario);
     if args.verbose {
-        terminal.print_note(&format!("scenario {} {}, seed {}", escaped(&plan.name), escaped(&plan.hash), run.seed));
+        terminal.print_note(&format!(
+            "scenario {} {}, seed {}",
+            escaped(&scenario.name),
+            escaped(&scenario.hash),
+            run.seed
+        ));
         let jobs = run.jobs.unwrap_or(1);
         terminal.print_note(&format!("threads: 1 ({jobs} requested; a single run always uses one thread)"));
     }
-    let pods: u64 = plan.spec.apps.iter().map(|app| u64::from(app.replicas)).sum();
+    let pods: u64 = scenario.spec.apps.iter().map(|app| u64::from(app.replicas)).sum();
     let trace = pods <= MAX_PODS_FOR_TRACING || !run.write.is_empty();
     if !trace {
         let most = rollproof::report::figures::format_count(MAX_PODS_FOR_TRACING);
@@ -45,9 +50,9 @@ pub(crate) fn simulate_and_report_one_seed(
     let progress = RunSpinner::new("simulating", terminal.shows_progress());
     let report = |seconds: f64| progress.set_simulated_time(seconds);
     let stage = |what: &str, done, of| progress.set_stage(what, done, of);
-    let watch = sim::RunOptions { trace, progress: Some(&report), stop: Some(terminal.interrupt().flag()) };
-    let mut finished = plan
-        .run_with_observers(run.seed, watch, &stage)
+    let run_options = sim::RunOptions { trace, progress: Some(&report), stop: Some(terminal.interrupt().flag()) };
+    let mut finished = scenario
+        .run_with_observers(run.seed, run_options, &stage)
         .map_err(|error| single_run_error_to_failure(&error, run.seed))?;
     if finished.outcome.verdict == Verdict::Refuted {
         finished.outcome.next_command = advise::suggested_advise_command_line(&run.input);
@@ -55,7 +60,7 @@ pub(crate) fn simulate_and_report_one_seed(
             vec![format!("Test and write the fixes: {}", reproduce(&finished.outcome.next_command))];
     }
     drop(progress);
-    let written = (!run.no_out).then(|| write_result_dir(run, &plan, &finished, terminal)).transpose();
+    let written = (!run.no_out).then(|| write_result_dir(run, &scenario, &finished, terminal)).transpose();
     let command = written
         .clone()
         .ok()
@@ -95,8 +100,9 @@ fn write_run_reports(folder: &OutputDir, finished: &sim::FinishedRun, document: 
     let (outcome, trace) = (&finished.outcome, finished.trace.as_ref());
     // In `report.txt`, refer to the saved scenario by a relative path, so that the command to reproduce the run still
     // works if the result directory is moved.
-    let beside = run_command_line(&[source::SAVED_SCENARIO_FILE.to_owned()], outcome.seed);
-    let page = text::render_for(outcome, trace, &Style { color: false, command: beside }, ReportDestination::File);
+    let rerun_command = run_command_line(&[source::SAVED_SCENARIO_FILE.to_owned()], outcome.seed);
+    let page =
+        text::render_for(outcome, trace, &Style { color: false, command: rerun_command }, ReportDestination::File);
     folder.write("report.txt", page.as_bytes())?;
     if let Some(trace) = trace {
         let defect =
@@ -128,8 +134,8 @@ mod tests {
     #[test]
     fn reproduce_command_keeps_overrides_and_strategy() {
         let overrides = vec!["app.web.replicas=3".to_owned()];
-        let plan = |scenario: &str| {
-            let plan = ScenarioArgs {
+        let rerun_command_for = |scenario: &str| {
+            let scenario_args = ScenarioArgs {
                 scenario: Some(scenario.into()),
                 sources: ManifestSources::default(),
                 more: Vec::new(),
@@ -142,12 +148,12 @@ mod tests {
                 strict: false,
             };
             let folder = OutputDir::from_path_unchecked("out/x".as_ref());
-            run_command_line(&source::scenario_args_to_reproduce(&plan, &folder), 7)
+            run_command_line(&source::scenario_args_to_reproduce(&scenario_args, &folder), 7)
         };
         let start = ["rollproof", "run", "my plan.toml", "--set", "app.web.replicas=3", "--strategy", "kops"];
-        assert_eq!(plan("my plan.toml"), [&start[..], &["--seed", "7"]].concat());
+        assert_eq!(rerun_command_for("my plan.toml"), [&start[..], &["--seed", "7"]].concat());
         // A scenario from standard input (`-`) is saved with its overrides applied, so the command to rerun it has no
         // `--set`.
-        assert_eq!(plan("-")[2..], ["out/x/scenario.toml", "--seed", "7"]);
+        assert_eq!(rerun_command_for("-")[2..], ["out/x/scenario.toml", "--seed", "7"]);
     }
 }

@@ -17,12 +17,12 @@ pub(crate) fn scenario_list_entries(columns: usize) -> Vec<ListEntry> {
     let mut folders: BTreeMap<String, Vec<ListEntry>> = BTreeMap::new();
     for name in scenario_names() {
         let (folder, short) = name.rsplit_once('/').unwrap_or(("", &name));
-        let thing =
-            find_scenario_entry(&name, columns).map(|thing| ListEntry { name: escaped(short).into_owned(), ..thing });
-        folders.entry(folder.to_owned()).or_default().extend(thing);
+        let entry =
+            find_scenario_entry(&name, columns).map(|entry| ListEntry { name: escaped(short).into_owned(), ..entry });
+        folders.entry(folder.to_owned()).or_default().extend(entry);
     }
-    let mut things = folders.remove("").unwrap_or_default();
-    things.extend(folders.iter().filter(|(_, inside)| !inside.is_empty()).map(|(folder, inside)| {
+    let mut entries = folders.remove("").unwrap_or_default();
+    entries.extend(folders.iter().filter(|(_, inside)| !inside.is_empty()).map(|(folder, inside)| {
         let name = format!("{}/", escaped(folder));
         let about = format!("{} more scenarios: `rollproof show {name}` lists them", inside.len());
         let manual = format!(
@@ -31,7 +31,7 @@ pub(crate) fn scenario_list_entries(columns: usize) -> Vec<ListEntry> {
         );
         ListEntry { name, summary: about, manual_text: manual }
     }));
-    things
+    entries
 }
 
 fn scenario_names() -> BTreeSet<String> {
@@ -59,24 +59,24 @@ fn scenario_name_from_file_name(file_name: &str) -> Option<String> {
 
 /// The summary and manual of the named scenario, or `None` if there is no such scenario.
 pub(crate) fn find_scenario_entry(name: &str, columns: usize) -> Option<ListEntry> {
-    let (text, head, way) = match ScenarioSource::by_name(name)? {
+    let (text, heading, usage) = match ScenarioSource::by_name(name)? {
         ScenarioSource::File(path) => {
             (fs::read_to_string(&path).ok()?, path.to_string_lossy().into_owned(), String::new())
         }
-        ScenarioSource::BuiltIn(one) => {
-            let name = one.name;
-            let way = format!("\nRun it:        rollproof run {name}\nSave a copy:   rollproof init --from {name}\n");
-            (one.text.to_owned(), name.to_owned(), way)
+        ScenarioSource::BuiltIn(builtin) => {
+            let name = builtin.name;
+            let usage = format!("\nRun it:        rollproof run {name}\nSave a copy:   rollproof init --from {name}\n");
+            (builtin.text.to_owned(), name.to_owned(), usage)
         }
         ScenarioSource::Stdin(_) | ScenarioSource::Manifests(_) => return None,
     };
-    let about = escaped(&shipped::about(&text)?).into_owned();
+    let summary = escaped(&shipped::about(&text)?).into_owned();
     // Describe the scenario with the comment at the top of its file, or with its one-line summary if it has no comment.
-    let said = Some(wrap_leading_comment(&text, columns))
-        .filter(|said| !said.is_empty())
-        .unwrap_or_else(|| format!("{about}\n"));
-    let manual = format!("{}\n\n{said}{way}", escaped(&head));
-    Some(ListEntry { name: escaped(name).into_owned(), summary: about, manual_text: manual })
+    let description = Some(wrap_leading_comment(&text, columns))
+        .filter(|description| !description.is_empty())
+        .unwrap_or_else(|| format!("{summary}\n"));
+    let manual = format!("{}\n\n{description}{usage}", escaped(&heading));
+    Some(ListEntry { name: escaped(name).into_owned(), summary, manual_text: manual })
 }
 
 /// Wraps a scenario file's leading comment to `columns`. Paragraphs, list items and `Expected:` each start a new line.

@@ -21,18 +21,19 @@ pub(crate) fn run_verify_command(args: &Args, options: &VerifyArgs, terminal: &m
     let unusable = |why: String| Failure::unusable_path(&options.certificate, &why, help);
     let text = read_text(&options.certificate).map_err(unusable)?;
     let file = CertificateFile::from_json(&text).map_err(|error| unusable(error.to_string()))?;
-    let (plan, ask) =
+    let (scenario, prove_options) =
         file.recorded_scenario_and_options(&Extensions::default()).map_err(|why| unusable(why.to_string()))?;
     let progress = StageProgress::new(terminal.shows_progress());
-    let stages = ProofProgressTotals::for_proof(&ask);
-    let shown = |what: &str, done, of| {
-        let (what, done, of) = stages.progress_with_expected_run_total(what, done, of);
-        progress.set_stage_progress(what, done, of);
+    let stages = ProofProgressTotals::for_proof(&prove_options);
+    let shown = |stage_name: &str, done, total| {
+        let (stage_name, done, total) = stages.progress_with_expected_run_total(stage_name, done, total);
+        progress.set_stage_progress(stage_name, done, total);
     };
     let (jobs, stop) = (options.jobs.unwrap_or_default() as usize, terminal.interrupt().flag());
     let work = ExecOptions { jobs, progress: &shown, stop, over: &|| false, journal: &mut NoJournal };
-    let checked =
-        file.verify_with_exec_options(&plan, &ask, options.every as usize, &work).map_err(search_error_to_failure)?;
+    let checked = file
+        .verify_with_exec_options(&scenario, &prove_options, options.every as usize, &work)
+        .map_err(search_error_to_failure)?;
     drop(progress);
     let certificate = &file.certificate;
     match args.output {
@@ -44,7 +45,7 @@ pub(crate) fn run_verify_command(args: &Args, options: &VerifyArgs, terminal: &m
             });
             terminal.print(&format!("{page:#}\n"))?;
         }
-        OutputFormat::Text => terminal.print_line(&verification_summary(certificate, &plan.name, &checked))?,
+        OutputFormat::Text => terminal.print_line(&verification_summary(certificate, &scenario.name, &checked))?,
     }
     Ok(if checked.is_valid() { Exit::Success } else { Exit::CheckFailed })
 }

@@ -46,8 +46,8 @@ pub(crate) fn labs_named_by(argument: &Path) -> Result<Vec<LabDefinition>, Failu
     if is_lab_folder(argument) {
         return Ok(vec![load_lab_folder(argument)?]);
     }
-    let inside = if argument.is_dir() { sorted_visible_paths(argument)? } else { Vec::new() };
-    let labs = all_or_errors(inside.iter().filter(|path| is_lab_folder(path)).map(|path| load_lab_folder(path)))?;
+    let children = if argument.is_dir() { sorted_visible_paths(argument)? } else { Vec::new() };
+    let labs = all_or_errors(children.iter().filter(|path| is_lab_folder(path)).map(|path| load_lab_folder(path)))?;
     if labs.is_empty() {
         let help = format!("`rollproof lab` lists the numbers, and\n        {LAB_FOLDER_FORMAT_HELP}");
         let message = format!("is neither a lab number nor a folder with a {LAB_SETTINGS_FILE}");

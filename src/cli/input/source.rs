@@ -92,8 +92,8 @@ impl ScenarioSource {
         let Some(path) = scenario_args.scenario.as_ref().filter(|_| !input_is_manifests(scenario_args)) else {
             return ScenarioSource::import_manifests(scenario_args, &[], terminal);
         };
-        let there = path.symlink_metadata().is_ok();
-        let named = if there { None } else { path.to_str().and_then(ScenarioSource::by_name) };
+        let path_exists = path.symlink_metadata().is_ok();
+        let named = if path_exists { None } else { path.to_str().and_then(ScenarioSource::by_name) };
         Ok(named.unwrap_or_else(|| ScenarioSource::File(path.clone())))
     }
 
@@ -133,10 +133,14 @@ impl ScenarioSource {
     /// edits to that file take effect.
     pub(crate) fn by_name(name: &str) -> Option<ScenarioSource> {
         let shipped = shipped::find(name);
-        let name = shipped.map_or(name, |one| one.name);
-        let inside = Path::new(name).components().all(|part| matches!(part, Component::Normal(_)));
-        let here = PathBuf::from(format!("scenarios/{name}.toml"));
-        if inside && here.is_file() { Some(ScenarioSource::File(here)) } else { shipped.map(ScenarioSource::BuiltIn) }
+        let name = shipped.map_or(name, |builtin| builtin.name);
+        let stays_in_folder = Path::new(name).components().all(|part| matches!(part, Component::Normal(_)));
+        let local_path = PathBuf::from(format!("scenarios/{name}.toml"));
+        if stays_in_folder && local_path.is_file() {
+            Some(ScenarioSource::File(local_path))
+        } else {
+            shipped.map(ScenarioSource::BuiltIn)
+        }
     }
 
     pub(crate) fn as_manifests(&self) -> Option<&ImportedManifests> {
@@ -190,9 +194,9 @@ impl ScenarioSource {
         }
         let name = path.to_string_lossy();
         let file = format!("{name}.toml");
-        let meant = if Path::new(&file).is_file() { Some(file) } else { path_of_same_named_builtin(path) };
-        match meant.or_else(|| shipped::closest_name(&name).map(str::to_owned)) {
-            Some(meant) => format!("  help: did you mean `{}`?\n", escaped(&meant)),
+        let suggestion = if Path::new(&file).is_file() { Some(file) } else { path_of_same_named_builtin(path) };
+        match suggestion.or_else(|| shipped::closest_name(&name).map(str::to_owned)) {
+            Some(suggestion) => format!("  help: did you mean `{}`?\n", escaped(&suggestion)),
             None => "  help: run `rollproof list scenarios` to see the available scenarios\n".to_owned(),
         }
     }
@@ -201,7 +205,7 @@ impl ScenarioSource {
 /// Returns `scenarios/NAME.toml` if `path` is the NAME of a built-in scenario. That spelling selects the built-in
 /// scenario even if a directory called NAME exists.
 fn path_of_same_named_builtin(path: &Path) -> Option<String> {
-    shipped::find(path.to_str()?).map(|one| format!("scenarios/{}.toml", one.name))
+    shipped::find(path.to_str()?).map(|builtin| format!("scenarios/{}.toml", builtin.name))
 }
 
 /// Converts the value of `--to` into an override of `cluster.version.to`.

@@ -65,8 +65,8 @@ impl ClaimedLabIdentity {
         match lab::find(number).filter(|_| self.is_first_edition) {
             // Use the lab's definition from rollproof 0.2 only if the scenario that students start from has changed
             // since.
-            Some(first) if current.starting_files.get(SCENARIO_FILE).is_none_or(|start| start != first.start) => {
-                Some(first.to_numbered_definition(number))
+            Some(old_lab) if current.starting_files.get(SCENARIO_FILE).is_none_or(|start| start != old_lab.start) => {
+                Some(old_lab.to_numbered_definition(number))
             }
             Some(_) | None => Some(current.clone()),
         }

@@ -34,10 +34,12 @@ impl EtaEstimator {
     /// The estimated time until `total` items are complete. `None` if there is too little data or nothing remains.
     pub(crate) fn time_left(&self, total: u64) -> Option<Duration> {
         let (since, before) = self.samples.front()?;
-        let (time, made) = (self.latest_sample.0.checked_sub(*since)?, self.latest_sample.1.checked_sub(*before)?);
-        let rest = total.checked_sub(self.latest_sample.1)?;
-        let tells = time >= MIN_TIME_FOR_ETA && made >= MIN_ITEMS_FOR_ETA && rest > 0;
-        tells.then(|| Duration::from_secs_f64((time.as_secs_f64() * rest as f64 / made as f64).min(1e9)))
+        let (time, items_done) =
+            (self.latest_sample.0.checked_sub(*since)?, self.latest_sample.1.checked_sub(*before)?);
+        let items_left = total.checked_sub(self.latest_sample.1)?;
+        let has_enough_data = time >= MIN_TIME_FOR_ETA && items_done >= MIN_ITEMS_FOR_ETA && items_left > 0;
+        has_enough_data
+            .then(|| Duration::from_secs_f64((time.as_secs_f64() * items_left as f64 / items_done as f64).min(1e9)))
     }
 }
 
@@ -48,9 +50,9 @@ mod tests {
     /// Feeds `(elapsed seconds, completed items)` samples to an `EtaEstimator`, and returns its estimate of the seconds
     /// left.
     fn estimated_seconds_left(samples: impl IntoIterator<Item = (u64, u64)>, total: u64) -> Option<u64> {
-        let mut pace = EtaEstimator::default();
-        samples.into_iter().for_each(|(second, done)| pace.record(Duration::from_secs(second), done));
-        pace.time_left(total).map(|left| left.as_secs())
+        let mut estimator = EtaEstimator::default();
+        samples.into_iter().for_each(|(second, done)| estimator.record(Duration::from_secs(second), done));
+        estimator.time_left(total).map(|left| left.as_secs())
     }
 
     #[test]

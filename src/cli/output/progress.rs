@@ -92,33 +92,33 @@ impl StageProgress {
     /// Reports that `done` out of `total` items of stage `stage_name` are complete. `total` is 0 if the total is
     /// unknown.
     pub(crate) fn set_stage_progress(&self, stage_name: &str, done: u64, total: u64) {
-        let (mut course, passed) = (self.lock_state(), self.bar.elapsed());
-        let figures = match (done, total) {
+        let (mut stage, elapsed) = (self.lock_state(), self.bar.elapsed());
+        let counters_template = match (done, total) {
             (0, 0) => "",
             (_, 0) => ": {human_pos}",
             _ => " [{bar:10}] {human_pos} of {human_len}",
         };
-        let shown = course.name_and_template.as_ref().map(|(name, template)| (name.as_str(), *template));
-        let is_new = shown != Some((stage_name, figures));
-        if !is_new && passed < course.last_update_at + Duration::from_secs(1) / u32::from(PROGRESS_REDRAW_HZ) {
+        let shown = stage.name_and_template.as_ref().map(|(name, template)| (name.as_str(), *template));
+        let is_new_stage = shown != Some((stage_name, counters_template));
+        if !is_new_stage && elapsed < stage.last_update_at + Duration::from_secs(1) / u32::from(PROGRESS_REDRAW_HZ) {
             return;
         }
-        if is_new {
+        if is_new_stage {
             // A new stage has started. Restart the estimate of the remaining time, because each stage has its own
             // speed.
-            (course.started_at, course.eta_estimator) = (passed, EtaEstimator::default());
-            course.name_and_template = Some((stage_name.to_owned(), figures));
-            set_template(&self.bar, &format!("{stage_name}{figures} ({{elapsed}} elapsed{{msg}}"));
+            (stage.started_at, stage.eta_estimator) = (elapsed, EtaEstimator::default());
+            stage.name_and_template = Some((stage_name.to_owned(), counters_template));
+            set_template(&self.bar, &format!("{stage_name}{counters_template} ({{elapsed}} elapsed{{msg}}"));
         }
-        course.last_update_at = passed;
-        let begun = course.started_at;
-        course.eta_estimator.record(passed.saturating_sub(begun), done);
+        stage.last_update_at = elapsed;
+        let started_at = stage.started_at;
+        stage.eta_estimator.record(elapsed.saturating_sub(started_at), done);
         self.bar.update(|state| {
             state.set_len(total.max(done));
             state.set_pos(done);
         });
         // Set the message last. Only this call redraws the bar, so its counters and its time estimate change together.
-        self.bar.set_message(course.eta_and_notice_text(total));
+        self.bar.set_message(stage.eta_and_notice_text(total));
         if self.is_visible && self.bar.is_hidden() {
             self.bar.set_draw_target(ProgressDrawTarget::stderr_with_hz(PROGRESS_REDRAW_HZ));
             // Redraw the progress bar on a timer, so that its elapsed time advances while no work completes.

@@ -17,12 +17,12 @@ pub(crate) struct ProofProgressTotals {
 impl ProofProgressTotals {
     /// Computes, by binary search, how many passing runs show that the failure rate is below `options.bound` with
     /// `options.confidence`.
-    pub(crate) fn for_proof(request: &ProveOptions) -> ProofProgressTotals {
-        if request.faults_per_hour.is_some() {
+    pub(crate) fn for_proof(options: &ProveOptions) -> ProofProgressTotals {
+        if options.faults_per_hour.is_some() {
             return ProofProgressTotals { passing_runs_needed: 0 };
         }
-        let test = RateTest { bound: request.bound, risk: 1.0 - request.confidence };
-        let (mut low, mut high) = (0, request.seeds);
+        let test = RateTest { bound: options.bound, risk: 1.0 - options.confidence };
+        let (mut low, mut high) = (0, options.seeds);
         while low < high {
             let middle = low + (high - low) / 2;
             match test.decide(TrialCounts { failed: 0, runs: middle }) {
@@ -44,7 +44,7 @@ impl ProofProgressTotals {
             (false, _) => (stage_name, done, total),
             (true, 0) => (stage_name, done, 0),
             // Never show more runs done than needed. Runs execute in batches, so the last batch may exceed that number.
-            (true, enough) => (stage_name, done.min(enough), enough),
+            (true, runs_needed) => (stage_name, done.min(runs_needed), runs_needed),
         }
     }
 }
@@ -93,12 +93,12 @@ fn counterexample_notice(witness: &RefutingRun) -> String {
         kind.map(|(_, kind)| escaped(kind.trim_matches('"')).into_owned())
     };
     let kinds = witness.faults.iter().filter_map(kind).collect_vec();
-    let with = if kinds.is_empty() {
+    let faults_text = if kinds.is_empty() {
         "with no fault injected".to_owned()
     } else {
         format!("with fault {}", kinds.join(" + "))
     };
-    format!("already refuted: invariant {} is violated {with}", escaped(&witness.law))
+    format!("already refuted: invariant {} is violated {faults_text}", escaped(&witness.law))
 }
 
 #[cfg(test)]
@@ -107,11 +107,12 @@ mod tests {
 
     #[test]
     fn sampling_progress_total_is_the_runs_needed_for_a_verdict() {
-        let ask = ProveOptions { faults: 2, seeds: 90, bound: 0.1, confidence: 0.9, ..ProveOptions::default() };
-        let test = RateTest { bound: ask.bound, risk: 1.0 - ask.confidence };
+        let prove_options =
+            ProveOptions { faults: 2, seeds: 90, bound: 0.1, confidence: 0.9, ..ProveOptions::default() };
+        let test = RateTest { bound: prove_options.bound, risk: 1.0 - prove_options.confidence };
         let needed =
             (0..90).find(|&runs| test.decide(TrialCounts { failed: 0, runs }).is_some()).expect("fewer seeds suffice");
-        let totals = ProofProgressTotals::for_proof(&ask);
+        let totals = ProofProgressTotals::for_proof(&prove_options);
         for done in 0..=90 {
             for name in ["random runs with 1 fault", "random runs with 2 faults", "random runs without faults"] {
                 assert_eq!(totals.progress_with_expected_run_total(name, done, 90), (name, done.min(needed), needed));

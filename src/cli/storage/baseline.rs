@@ -64,7 +64,7 @@ pub(crate) fn compare_with_baseline(file: &Path, proof: &Proof) -> Result<Baseli
 pub(crate) fn update_baseline(file: &Path, proof: &Proof) -> Result<BaselineOutcome, Failure> {
     let folder = parent_dir(file);
     // Hold a lock on the baseline file until this function returns, so that concurrent `prove` commands lose no update.
-    let _held = lock_baseline(file).map_err(|error| Failure::write_failed(file, &error))?;
+    let _lock = lock_baseline(file).map_err(|error| Failure::write_failed(file, &error))?;
     let mut baseline = if file.exists() { read_baseline(file)? } else { BaselineFile::default() };
     let line = match AcceptedResult::of(proof).unfinished {
         true => "result saved as the baseline, marked as incomplete because the time budget ran out",
@@ -87,9 +87,9 @@ fn lock_baseline(file: &Path) -> io::Result<File> {
 /// which other systems cannot do.
 #[cfg(not(unix))]
 fn lock_baseline(file: &Path) -> io::Result<File> {
-    let beside = File::create(file.with_extension("lock"))?;
-    beside.lock()?;
-    Ok(beside)
+    let lock_file = File::create(file.with_extension("lock"))?;
+    lock_file.lock()?;
+    Ok(lock_file)
 }
 
 fn read_baseline(file: &Path) -> Result<BaselineFile, Failure> {

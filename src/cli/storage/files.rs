@@ -110,7 +110,7 @@ impl OutputDir {
             .and_then(|()| rename(&temp, &target))
             .and_then(|()| sync_folder(&self.path));
         written.map_err(|error| {
-            // A failed cleanup is ignored; the `.tmp` suffix identifies the leftover file.
+            // Try to remove the temporary file. If that fails too, its `.tmp` suffix marks it as a leftover.
             let _ = fs::remove_file(&temp);
             Failure::write_failed(target, &error)
         })

@@ -31,8 +31,8 @@ pub(crate) fn update_results_index(output_dir: &Path) -> Result<(), Failure> {
     for scenario in subdirectories(output_dir) {
         for result in subdirectories(&scenario).into_iter().filter(|folder| is_result_dir(folder)) {
             let Some(found) = first_line(&result.join(REPORT_FILE)) else { continue };
-            let place = result.strip_prefix(output_dir).unwrap_or(&result).to_string_lossy().replace('\\', "/");
-            text.push_str(&format!("| [{place}]({place}/) | {} |\n", escape_markdown_cell(&found)));
+            let relative_path = result.strip_prefix(output_dir).unwrap_or(&result).to_string_lossy().replace('\\', "/");
+            text.push_str(&format!("| [{relative_path}]({relative_path}/) | {} |\n", escape_markdown_cell(&found)));
         }
     }
     OutputDir::from_path_unchecked(output_dir).write(RESULTS_INDEX_FILE, text.as_bytes())
@@ -40,10 +40,10 @@ pub(crate) fn update_results_index(output_dir: &Path) -> Result<(), Failure> {
 
 /// The sorted subdirectories of `parent`, without symbolic links. Empty if it cannot be read.
 fn subdirectories(parent: &Path) -> Vec<PathBuf> {
-    let inside = fs::read_dir(parent).into_iter().flatten().filter_map(|entry| Some(entry.ok()?.path()));
-    let mut found = inside.filter(|path| path.is_dir() && !path.is_symlink()).collect_vec();
-    found.dyn_sort();
-    found
+    let children = fs::read_dir(parent).into_iter().flatten().filter_map(|entry| Some(entry.ok()?.path()));
+    let mut directories = children.filter(|path| path.is_dir() && !path.is_symlink()).collect_vec();
+    directories.dyn_sort();
+    directories
 }
 
 /// Whether a directory is named like a result: 12 hex digits followed by a dash.

@@ -115,8 +115,8 @@ fn parse_journal<T: DeserializeOwned>(text: &str, request: &str) -> (BTreeMap<St
 }
 
 fn parse_journal_line<T: DeserializeOwned>(line: &str) -> Option<(String, T)> {
-    let (sum, text) = line.split_once(' ')?;
-    (sum == fnv1a_checksum(text)).then_some(())?;
+    let (checksum, text) = line.split_once(' ')?;
+    (checksum == fnv1a_checksum(text)).then_some(())?;
     serde_json::from_str(text).ok()
 }
 
@@ -152,14 +152,14 @@ pub(crate) struct StoredRunBatch {
 
 impl Journal for FileJournal<StoredRunBatch> {
     fn known(&self, batch: &str) -> Option<RunTotals> {
-        let joined = || {
+        let import_from_shard = || {
             let stored = self.shard_results.get(batch)?;
             // Copy the `--shard` process's result into this journal file. A failed write is harmless, as the original
             // remains.
             let _ = self.file.as_ref().map(|(file, _)| append_journal_entry(file, batch, stored));
             Some(stored)
         };
-        self.completed.get(batch).or_else(joined).map(|stored| stored.tally.clone())
+        self.completed.get(batch).or_else(import_from_shard).map(|stored| stored.tally.clone())
     }
 
     fn keep(&mut self, batch: &str, tally: &RunTotals) -> Result<(), String> {

@@ -42,7 +42,7 @@ pub(crate) struct ShardMetadata {
 
 impl ShardMetadata {
     pub(crate) fn new(shard: Shard, command_args: Vec<String>, plans: &[&Scenario]) -> ShardMetadata {
-        let plans = plans.iter().map(|plan| StoredScenario::from_scenario(plan)).collect_vec();
+        let plans = plans.iter().map(|scenario| StoredScenario::from_scenario(scenario)).collect_vec();
         ShardMetadata { part: shard.number, of: shard.of, words: command_args, plans, grid: None }
     }
 }
@@ -69,8 +69,8 @@ impl StoredScenario {
     }
 
     pub(crate) fn parse(&self) -> Result<Scenario, ScenarioError> {
-        let plan = scenario::parse(&format!("{}.toml", self.name), &self.toml, &[], None)?;
-        Ok(plan.with_locations(self.locations.clone()))
+        let scenario = scenario::parse(&format!("{}.toml", self.name), &self.toml, &[], None)?;
+        Ok(scenario.with_locations(self.locations.clone()))
     }
 }
 
@@ -164,9 +164,9 @@ fn collect_shard_metadata(folder: &Path, depth_left: usize, found_shards: &mut V
     }
     let Some(depth_left) = depth_left.checked_sub(1) else { return };
     let Ok(entries) = std::fs::read_dir(folder) else { return };
-    let mut inside = entries.flatten().map(|entry| entry.path()).filter(|path| path.is_dir()).collect_vec();
-    inside.dyn_sort();
-    inside.iter().for_each(|path| collect_shard_metadata(path, depth_left, found_shards));
+    let mut subfolders = entries.flatten().map(|entry| entry.path()).filter(|path| path.is_dir()).collect_vec();
+    subfolders.dyn_sort();
+    subfolders.iter().for_each(|path| collect_shard_metadata(path, depth_left, found_shards));
 }
 
 /// The combined results of all `--shard` processes of one `rollproof prove` or `rollproof compare`.
@@ -184,11 +184,12 @@ pub(crate) struct MergedShards<T> {
 impl<T: DeserializeOwned> MergedShards<T> {
     pub(crate) fn merge(parts: &[CompletedShard]) -> Result<MergedShards<T>, Failure> {
         let first = &parts[0];
-        let plans = first.metadata.plans.iter().map(|plan| plan.parse().ok()).collect::<Option<Vec<Scenario>>>();
+        let scenarios =
+            first.metadata.plans.iter().map(|scenario| scenario.parse().ok()).collect::<Option<Vec<Scenario>>>();
         Ok(MergedShards {
             folder: first.folder.clone(),
             request_key: first.request_key.clone(),
-            scenarios: plans.ok_or_else(|| damaged_shard_error(&first.folder.join(SHARD_METADATA_FILE)))?,
+            scenarios: scenarios.ok_or_else(|| damaged_shard_error(&first.folder.join(SHARD_METADATA_FILE)))?,
             grid: first.metadata.grid.clone(),
             results: parts.iter().flat_map(|part| journal::read_journal_entries(&part.folder)).collect_map(),
         })

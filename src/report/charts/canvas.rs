@@ -19,7 +19,7 @@ pub(crate) const CONTENT_RIGHT_PX: i32 = CHART_WIDTH_PX - CONTENT_LEFT_PX;
 pub(crate) const CONTENT_WIDTH_PX: i32 = CONTENT_RIGHT_PX - CONTENT_LEFT_PX;
 const TITLE_FONT_PX: i32 = 22;
 pub(crate) const LABEL_FONT_PX: i32 = 14;
-/// Font size of axis labels and notes, in pixels. All font sizes are even, because plotters rounds the half pixels of
+/// Font size of axis labels and notes, in pixels. Prefer even font sizes, because plotters rounds the half pixels of
 /// odd sizes inconsistently.
 pub(crate) const SMALL_FONT_PX: i32 = 12;
 
@@ -109,9 +109,9 @@ impl Canvas {
         let mut start = x - h + (spacing - (x - h).rem_euclid(spacing)) % spacing;
         while start < x + w {
             // Each hatch line rises at 45 degrees from x = `start`. Clip its horizontal extent to the rectangle.
-            let (from, to) = (start.max(x), (start + h).min(x + w));
-            if from < to {
-                self.line((from, y + h - (from - start)), (to, y + h - (to - start)), color);
+            let (left_x, right_x) = (start.max(x), (start + h).min(x + w));
+            if left_x < right_x {
+                self.line((left_x, y + h - (left_x - start)), (right_x, y + h - (right_x - start)), color);
             }
             start += spacing;
         }
@@ -214,8 +214,8 @@ pub(crate) fn truncate_to(text: &str, max_width: i32, size: i32, bold: bool) -> 
         return text;
     }
     // At most this many characters can fit in `max_width`, because no letter is narrower than a fifth of the font size.
-    let most = (max_width.max(0) * 5 / size.max(1)) as usize;
-    let mut cut: String = text.chars().take(most + 1).collect();
+    let max_chars = (max_width.max(0) * 5 / size.max(1)) as usize;
+    let mut cut: String = text.chars().take(max_chars + 1).collect();
     while !cut.is_empty() && text_width(&format!("{cut}…"), size, bold) > max_width {
         cut.pop();
     }

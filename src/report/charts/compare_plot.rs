@@ -120,15 +120,16 @@ fn draw_cost_time_chart(comparison: &Comparison, top: i32) -> Canvas {
     let plotted = || comparison.rows.iter().enumerate().filter(|(_, row)| row.completed > 0);
     let is_priced = comparison.rows.iter().all(|row| row.extra_cost.is_some());
     let cost = |row: &VariantResult| row.extra_cost.filter(|_| is_priced).unwrap_or(row.extra_node_hours);
-    let across = duration_axis(plotted().map(|(_, row)| row.seconds.high).fold(60.0, f64::max));
+    let x_axis = duration_axis(plotted().map(|(_, row)| row.seconds.high).fold(60.0, f64::max));
     let highest_cost = plotted().map(|(_, row)| cost(row)).fold(0.04, f64::max);
-    let up = ZeroBasedAxis::new(highest_cost, round_tick_spacings(0.01), (y.1, y.0));
+    let y_axis = ZeroBasedAxis::new(highest_cost, round_tick_spacings(0.01), (y.1, y.0));
     let cost_title = if is_priced { "Cost of extra nodes (mean)" } else { "Extra node-hours (mean)" };
-    draw_axes(&mut canvas, &across, &up, cost_title);
-    let points =
-        plotted().map(|(index, row)| (index, (across.pixel(row.seconds.median), up.pixel(cost(row))))).collect_vec();
+    draw_axes(&mut canvas, &x_axis, &y_axis, cost_title);
+    let points = plotted()
+        .map(|(index, row)| (index, (x_axis.pixel(row.seconds.median), y_axis.pixel(cost(row)))))
+        .collect_vec();
     for ((_, row), (_, at)) in plotted().zip(&points) {
-        let (from, to) = (across.pixel(row.seconds.low), across.pixel(row.seconds.high));
+        let (from, to) = (x_axis.pixel(row.seconds.low), x_axis.pixel(row.seconds.high));
         canvas.fill(from, at.1 - 1, to - from, 2, MUTED_TEXT_COLOR);
     }
     if points.is_empty() {
@@ -174,8 +175,8 @@ fn draw_rank_badge(canvas: &mut Canvas, x: i32, y: i32, index: usize, status: Va
     if status == VariantStatus::Winner {
         canvas.ring((x, y), RANK_BADGE_RADIUS_PX + 3, BLUE);
     }
-    let ink = if status == VariantStatus::Inconclusive { TEXT_COLOR } else { WHITE };
-    canvas.bold_text((x, y + 1), &(index + 1).to_string(), NOTE_FONT_PX, ink, Align::Middle);
+    let color = if status == VariantStatus::Inconclusive { TEXT_COLOR } else { WHITE };
+    canvas.bold_text((x, y + 1), &(index + 1).to_string(), NOTE_FONT_PX, color, Align::Middle);
 }
 
 /// Draws each variant's rank badge on its point or, if other points are close, beside it at the end of a line.

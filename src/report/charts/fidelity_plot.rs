@@ -27,22 +27,23 @@ const DATA_DOT_RADIUS_PX: i32 = 5;
 ///
 /// # Errors
 /// Fails only because of a bug: the fonts and the output are in memory.
-pub fn svg(family: &ExperimentResult) -> Result<String, DrawError> {
-    draw_fidelity_plot(family).svg()
+pub fn svg(experiment: &ExperimentResult) -> Result<String, DrawError> {
+    draw_fidelity_plot(experiment).svg()
 }
 
 /// Plots an experiment's real measurements against the simulated values, as a PNG that is 1200 pixels wide.
 ///
 /// # Errors
 /// Fails only because of a bug: the fonts and the output are in memory.
-pub fn png(family: &ExperimentResult) -> Result<Vec<u8>, DrawError> {
-    draw_fidelity_plot(family).png()
+pub fn png(experiment: &ExperimentResult) -> Result<Vec<u8>, DrawError> {
+    draw_fidelity_plot(experiment).png()
 }
 
-fn draw_fidelity_plot(family: &ExperimentResult) -> Canvas {
+fn draw_fidelity_plot(experiment: &ExperimentResult) -> Canvas {
     let height = |setting: &ConfigResult| HEADING_HEIGHT_PX + METRIC_ROW_HEIGHT_PX * setting.rows.len() as i32;
-    let mut canvas = Canvas::new(CHART_WIDTH_PX, CONTENT_TOP_PX + family.settings.iter().map(height).sum::<i32>() + 20);
-    canvas.title(&plot_title(family));
+    let mut canvas =
+        Canvas::new(CHART_WIDTH_PX, CONTENT_TOP_PX + experiment.settings.iter().map(height).sum::<i32>() + 20);
+    canvas.title(&plot_title(experiment));
     let items = vec![
         LegendEntry::new(Swatch::Solid, SKY_BLUE.with_opacity(60), "simulated, 5th to 95th percentile"),
         LegendEntry::new(Swatch::Bar, BLUE, "simulated median (vertical line)"),
@@ -55,7 +56,7 @@ fn draw_fidelity_plot(family: &ExperimentResult) -> Canvas {
     ];
     legend::draw_legend(&mut canvas, CONTENT_LEFT_PX, 54, &[("", items)]);
     let mut top = CONTENT_TOP_PX;
-    for setting in &family.settings {
+    for setting in &experiment.settings {
         draw_experiment_setting(&mut canvas, top, setting);
         top += height(setting);
     }
@@ -63,16 +64,18 @@ fn draw_fidelity_plot(family: &ExperimentResult) -> Canvas {
 }
 
 /// The plot's title, such as `rollout: 3 of 26 metrics do not fit: ...`.
-fn plot_title(family: &ExperimentResult) -> String {
-    let rows = || family.settings.iter().flat_map(|setting| &setting.rows);
+fn plot_title(experiment: &ExperimentResult) -> String {
+    let rows = || experiment.settings.iter().flat_map(|setting| &setting.rows);
     let fails = |row: &&MetricResult| matches!(row.verdict, MetricVerdict::Off | MetricVerdict::TooWide);
     let judged = rows().filter(|row| fails(row) || row.verdict == MetricVerdict::Fits).count() as u64;
     let mut failing = rows().filter(fails).map(|row| row.name.as_str()).collect_vec();
     let count = failing.len();
     failing.dedup();
     match count {
-        0 => format!("{}: simulation fits the measurements for all {}", family.name, counted(judged, "metric")),
-        _ => format!("{}: {count} of {} do not fit: {}", family.name, counted(judged, "metric"), failing.join(", ")),
+        0 => format!("{}: simulation fits the measurements for all {}", experiment.name, counted(judged, "metric")),
+        _ => {
+            format!("{}: {count} of {} do not fit: {}", experiment.name, counted(judged, "metric"), failing.join(", "))
+        }
     }
 }
 
@@ -89,14 +92,14 @@ fn draw_metric_row(canvas: &mut Canvas, y: i32, row: &MetricResult) {
     let name = truncate_to(&row.name, AXIS_X_RANGE_PX.0 - CONTENT_LEFT_PX - 80, LABEL_FONT_PX, false);
     canvas.text((CONTENT_LEFT_PX + 12, y), &name, LABEL_FONT_PX, TEXT_COLOR, Align::Start);
     canvas.line((AXIS_X_RANGE_PX.0, y), (AXIS_X_RANGE_PX.1, y), GRID_LINE_COLOR);
-    let (word, ink) = match row.verdict {
+    let (word, color) = match row.verdict {
         MetricVerdict::Fits => ("fits", GREEN),
         MetricVerdict::Off => ("does not fit", VERMILLION),
         MetricVerdict::TooWide => ("too wide", VERMILLION),
         MetricVerdict::NotJudged => ("excluded", MUTED_TEXT_COLOR),
         MetricVerdict::Fitted => ("calibrated", MUTED_TEXT_COLOR),
     };
-    canvas.bold_text((CONTENT_RIGHT_PX, y), word, SMALL_FONT_PX, ink, Align::End);
+    canvas.bold_text((CONTENT_RIGHT_PX, y), word, SMALL_FONT_PX, color, Align::End);
     let shown = row.measured.iter().copied().chain([row.low, row.high, row.median]).flatten();
     let (from, to) = shown.fold((f64::INFINITY, f64::NEG_INFINITY), |(low, high), x| (low.min(x), high.max(x)));
     if from > to {
@@ -126,8 +129,8 @@ fn draw_metric_row(canvas: &mut Canvas, y: i32, row: &MetricResult) {
     let never = row.measured.iter().filter(|value| value.is_none()).count();
     let last = (to > from).then(|| end(to));
     let never = (never > 0).then(|| format!("{never} absent"));
-    let told = last.into_iter().chain(never).collect_vec();
-    canvas.muted_text((AXIS_X_RANGE_PX.1 + 12, y), &told.join(", "), Align::Start);
+    let labels = last.into_iter().chain(never).collect_vec();
+    canvas.muted_text((AXIS_X_RANGE_PX.1 + 12, y), &labels.join(", "), Align::Start);
 }
 
 /// The x coordinate of a value on an axis that spans `from` to `to`, or the middle of the axis if they are equal.

@@ -79,16 +79,16 @@ fn draw_heat_map(comparison: &Comparison, top: i32) -> Option<Canvas> {
     let values = |factor: &Factor, width| -> Vec<Vec<String>> {
         factor.values.iter().map(|value| wrap_name(value, width, TEXT_FONT_PX)).collect_vec()
     };
-    let across = values(columns, width - 3 * HEAT_MAP_CELL_GAP_PX);
+    let column_labels = values(columns, width - 3 * HEAT_MAP_CELL_GAP_PX);
     let down = values(rows, CELL_GRID_LEFT_PX - CONTENT_LEFT_PX - 14);
     let tallest = |labels: &[Vec<String>]| labels.iter().map(Vec::len).max().unwrap_or(1) as i32 * TEXT_LINE_HEIGHT_PX;
-    let cells_top = top + 70 + tallest(&across).max(name.len() as i32 * TEXT_LINE_HEIGHT_PX);
+    let cells_top = top + 70 + tallest(&column_labels).max(name.len() as i32 * TEXT_LINE_HEIGHT_PX);
     let height = MIN_HEAT_MAP_CELL_HEIGHT_PX.max(tallest(&down) + 3 * HEAT_MAP_CELL_GAP_PX);
     for (line, above) in name.iter().rev().zip(0..) {
         let y = cells_top - 16 - above * TEXT_LINE_HEIGHT_PX;
         canvas.bold_text((CELL_GRID_LEFT_PX - 14, y), line, TEXT_FONT_PX, TEXT_COLOR, Align::End);
     }
-    for (lines, column) in across.iter().zip(0..) {
+    for (lines, column) in column_labels.iter().zip(0..) {
         let middle = cells_top - 7 - lines.len() as i32 * TEXT_LINE_HEIGHT_PX / 2;
         draw_label(&mut canvas, CELL_GRID_LEFT_PX + column * width + width / 2, middle, lines, Align::Middle);
     }

@@ -71,13 +71,13 @@ impl PanelArea {
 pub(crate) fn draw_panel_labels(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, name: &str, note: &str) {
     const TICK_LABEL_WIDTH_PX: i32 = 40;
     let x = axis.left - TICK_LABEL_WIDTH_PX;
-    let room = x - 8;
-    let apart = if note.is_empty() { 0 } else { 8 };
-    let name = truncate_to(name, room, LABEL_FONT_PX, false);
-    canvas.text((x, area.middle() - apart), &name, LABEL_FONT_PX, TEXT_COLOR, Align::End);
+    let max_width = x - 8;
+    let y_offset = if note.is_empty() { 0 } else { 8 };
+    let name = truncate_to(name, max_width, LABEL_FONT_PX, false);
+    canvas.text((x, area.middle() - y_offset), &name, LABEL_FONT_PX, TEXT_COLOR, Align::End);
     if !note.is_empty() {
-        let note = truncate_to(note, room, SMALL_FONT_PX, false);
-        canvas.muted_text((x, area.middle() + apart), &note, Align::End);
+        let note = truncate_to(note, max_width, SMALL_FONT_PX, false);
+        canvas.muted_text((x, area.middle() + y_offset), &note, Align::End);
     }
 }
 
@@ -95,9 +95,9 @@ pub(crate) fn draw_etcd(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, s
     let high = steps.iter().map(|&(_, margin)| margin).max().unwrap_or_default().max(1);
     let y = |margin: i64| area.bottom() - (i64::from(area.height) * (margin - low) / (high - low)) as i32;
     draw_panel_labels(canvas, axis, area, "etcd failure tolerance", &etcd_quorum_note(axis, steps));
-    for (stretch, margin) in axis.step_intervals(steps) {
+    for (interval, margin) in axis.step_intervals(steps) {
         let min_width = if margin > 0 { 1 } else { MIN_EVENT_MARK_WIDTH_PX };
-        let Some((x, w)) = axis.pixel_span(stretch, min_width) else { continue };
+        let Some((x, w)) = axis.pixel_span(interval, min_width) else { continue };
         match margin {
             1.. => {
                 canvas.fill(x, y(margin), w, y(0) - y(margin), BLUE.with_opacity(35));
@@ -119,10 +119,10 @@ pub(crate) fn draw_etcd(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, s
 }
 
 fn etcd_quorum_note(axis: &TimeAxis, steps: &StepSeries<i64>) -> String {
-    let lasting = |wanted: fn(i64) -> bool| -> f64 {
+    let seconds_where = |wanted: fn(i64) -> bool| -> f64 {
         axis.step_intervals(steps).iter().filter(|(_, margin)| wanted(*margin)).map(|((from, to), _)| to - from).sum()
     };
-    let (broken, bare) = (lasting(|margin| margin < 0), lasting(|margin| margin == 0));
+    let (broken, bare) = (seconds_where(|margin| margin < 0), seconds_where(|margin| margin == 0));
     if broken > 0.0 {
         format!("no quorum for {}", format_duration(broken))
     } else if bare > 0.0 {
@@ -136,21 +136,21 @@ fn etcd_quorum_note(axis: &TimeAxis, steps: &StepSeries<i64>) -> String {
 pub(crate) fn draw_api(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, steps: &StepSeries<ApiHealth>) {
     let pieces = axis.step_intervals(steps);
     let gone: f64 =
-        pieces.iter().filter(|(_, api)| *api == ApiHealth::Unavailable).map(|((from, to), _)| to - from).sum();
+        pieces.iter().filter(|(_, health)| *health == ApiHealth::Unavailable).map(|((from, to), _)| to - from).sum();
     let note = match (steps.is_empty(), gone > 0.0) {
         (true, _) => "not observed".to_owned(),
         (false, true) => format!("unavailable for {}", format_duration(gone)),
         (false, false) => "always available".to_owned(),
     };
     draw_panel_labels(canvas, axis, area, "API server", &note);
-    let mut ordered = pieces;
+    let mut health_intervals = pieces;
     // Sort the intervals from healthy to unavailable, so that a short API server outage is drawn last and stays
     // visible.
-    ordered.dyn_sort_by_key(|&(_, api)| api);
-    for (stretch, api) in ordered {
-        let min_width = if api == ApiHealth::Available { 1 } else { MIN_EVENT_MARK_WIDTH_PX };
-        let Some((x, w)) = axis.pixel_span(stretch, min_width) else { continue };
-        match api {
+    health_intervals.dyn_sort_by_key(|&(_, health)| health);
+    for (interval, health) in health_intervals {
+        let min_width = if health == ApiHealth::Available { 1 } else { MIN_EVENT_MARK_WIDTH_PX };
+        let Some((x, w)) = axis.pixel_span(interval, min_width) else { continue };
+        match health {
             ApiHealth::Available => canvas.fill(x, area.top, w, area.height, GREEN.with_opacity(40)),
             ApiHealth::Degraded => {
                 canvas.fill(x, area.top, w, area.height, palette::WHITE);
@@ -170,18 +170,21 @@ pub(crate) fn draw_api_clients(canvas: &mut Canvas, axis: &TimeAxis, area: Panel
         let top = area.top + row as i32 * API_CLIENT_ROW_HEIGHT_PX;
         let height = API_CLIENT_ROW_HEIGHT_PX - 3;
         let pieces = axis.step_intervals(&kind.steps);
-        let inside = |(from, to): (f64, f64)| (to - from.max(axis.start_secs)).max(0.0);
-        let cut =
-            pieces.iter().filter(|(_, is)| is.served < is.total).map(|(stretch, _)| inside(*stretch)).sum::<f64>();
+        let visible_seconds = |(from, to): (f64, f64)| (to - from.max(axis.start_secs)).max(0.0);
+        let cut = pieces
+            .iter()
+            .filter(|(_, is)| is.served < is.total)
+            .map(|(interval, _)| visible_seconds(*interval))
+            .sum::<f64>();
         let note = if cut > 0.0 { format!("API gaps {}", format_duration(cut)) } else { "connected".to_owned() };
         let words = truncate_to(&format!("{}: {note}", kind.name), axis.left - 14, SMALL_FONT_PX, false);
         canvas.muted_text((axis.left - 6, top + height / 2), &words, Align::End);
         canvas.fill(axis.left, top, axis.width(), height, GREEN.with_opacity(40));
-        for (stretch, is) in pieces.into_iter().filter(|(_, is)| is.served < is.total) {
-            let Some((x, w)) = axis.pixel_span(stretch, MIN_EVENT_MARK_WIDTH_PX) else { continue };
+        for (interval, is) in pieces.into_iter().filter(|(_, is)| is.served < is.total) {
+            let Some((x, w)) = axis.pixel_span(interval, MIN_EVENT_MARK_WIDTH_PX) else { continue };
             let part = i64::from(height) * i64::from(is.total - is.served) / i64::from(is.total.max(1));
-            let ink = if is.served == 0 { VERMILLION } else { ORANGE };
-            canvas.fill(x, top, w, (part as i32).max(MIN_EVENT_MARK_WIDTH_PX), ink);
+            let color = if is.served == 0 { VERMILLION } else { ORANGE };
+            canvas.fill(x, top, w, (part as i32).max(MIN_EVENT_MARK_WIDTH_PX), color);
         }
     }
 }
@@ -190,17 +193,17 @@ pub(crate) fn draw_ready_pods(canvas: &mut Canvas, axis: &TimeAxis, area: PanelA
     let note = format!("minimum {} of {}", app.min_ready, app.max_ready);
     draw_panel_labels(canvas, axis, area, &format!("{}: ready pods", app.app), &note);
     let most = app.max_ready.max(1);
-    let y = |pods: i64| area.bottom() - (i64::from(area.height - 3) * pods / most) as i32;
+    let y = |ready_pods: i64| area.bottom() - (i64::from(area.height - 3) * ready_pods / most) as i32;
     let mut line = Vec::new();
-    for (stretch, pods) in axis.step_intervals(&app.steps) {
+    for (interval, ready_pods) in axis.step_intervals(&app.steps) {
         // Widen only the periods with zero ready pods, so that they are always visible. Widening the others would make
         // their translucent bars overlap and look darker.
-        let min_width = if pods == 0 { MIN_EVENT_MARK_WIDTH_PX } else { 0 };
-        let Some((x, w)) = axis.pixel_span(stretch, min_width) else { continue };
-        let ink = if pods == 0 { VERMILLION } else { SKY_BLUE.with_opacity(45) };
-        let top = y(pods).min(area.bottom() - 2);
-        canvas.fill(x, top, w, area.bottom() - top, ink);
-        line.extend([(x, y(pods)), (x + w, y(pods))]);
+        let min_width = if ready_pods == 0 { MIN_EVENT_MARK_WIDTH_PX } else { 0 };
+        let Some((x, w)) = axis.pixel_span(interval, min_width) else { continue };
+        let color = if ready_pods == 0 { VERMILLION } else { SKY_BLUE.with_opacity(45) };
+        let top = y(ready_pods).min(area.bottom() - 2);
+        canvas.fill(x, top, w, area.bottom() - top, color);
+        line.extend([(x, y(ready_pods)), (x + w, y(ready_pods))]);
     }
     if line.len() > 1 {
         canvas.path(line, BLUE, 2);
@@ -230,26 +233,26 @@ pub(crate) fn draw_requests(canvas: &mut Canvas, axis: &TimeAxis, area: PanelAre
     let second = f64::from(axis.width()) / (axis.end_secs - axis.start_secs) / f64::from(HISTOGRAM_BIN_WIDTH_PX);
     let lost_most = bins.iter().map(|bin| bin.iter().sum::<f64>() * second).fold(0.0, f64::max);
     let top = series.rates.iter().map(|(_, rate)| *rate).fold(lost_most, f64::max).max(1.0);
-    let up = |rate: f64| (libm::log1p(rate) / libm::log1p(top) * f64::from(bars.height - 4)).round() as i32;
-    for (stretch, rate) in axis.step_intervals(series.rates) {
-        if let Some((x, w)) = axis.pixel_span(stretch, 0) {
-            canvas.fill(x, bars.bottom() - up(rate), w, up(rate), GREEN.with_opacity(22));
-            canvas.fill(x, bars.bottom() - up(rate), w, 2, GREEN);
+    let bar_height = |rate: f64| (libm::log1p(rate) / libm::log1p(top) * f64::from(bars.height - 4)).round() as i32;
+    for (interval, rate) in axis.step_intervals(series.rates) {
+        if let Some((x, w)) = axis.pixel_span(interval, 0) {
+            canvas.fill(x, bars.bottom() - bar_height(rate), w, bar_height(rate), GREEN.with_opacity(22));
+            canvas.fill(x, bars.bottom() - bar_height(rate), w, 2, GREEN);
         }
     }
     draw_tick_label(canvas, axis, bars.top + 5, &format_count(top.round() as u64));
     draw_tick_label(canvas, axis, bars.bottom() - 5, "0");
     // Pick the power of ten nearest the middle of the logarithmic axis as an extra tick label. Without it, a few lost
     // requests would look like half of all requests.
-    let powers = (0..10).map(|power| 10_u64.pow(power));
-    let middle = powers.min_by_key(|rate| (up(*rate as f64) - bars.height / 2).abs()).unwrap_or(1);
-    if (16..=bars.height - 16).contains(&up(middle as f64)) {
-        let y = bars.bottom() - up(middle as f64);
+    let powers_of_ten = (0..10).map(|power| 10_u64.pow(power));
+    let middle = powers_of_ten.min_by_key(|rate| (bar_height(*rate as f64) - bars.height / 2).abs()).unwrap_or(1);
+    if (16..=bars.height - 16).contains(&bar_height(middle as f64)) {
+        let y = bars.bottom() - bar_height(middle as f64);
         draw_tick_label(canvas, axis, y, &format_count(middle));
         canvas.line((axis.left, y), (axis.left + 6, y), MUTED_TEXT_COLOR);
     }
-    for &stretch in exposed {
-        if let Some((x, w)) = axis.pixel_span(stretch, MIN_EVENT_MARK_WIDTH_PX) {
+    for &interval in exposed {
+        if let Some((x, w)) = axis.pixel_span(interval, MIN_EVENT_MARK_WIDTH_PX) {
             let strip_top = area.bottom() - AT_RISK_STRIP_HEIGHT_PX;
             canvas.fill(x, strip_top, w, AT_RISK_STRIP_HEIGHT_PX, VERMILLION.with_opacity(70));
         }
@@ -265,7 +268,7 @@ pub(crate) fn draw_requests(canvas: &mut Canvas, axis: &TimeAxis, area: PanelAre
         let x = axis.left + index as i32 * HISTOGRAM_BIN_WIDTH_PX;
         let (mut y, all) = (bars.bottom(), bin.iter().sum::<f64>().max(f64::MIN_POSITIVE));
         for (loss, &lost) in LossCause::ALL.iter().zip(bin) {
-            let height = (lost / all * f64::from(up(all * second).max(3))).round() as i32;
+            let height = (lost / all * f64::from(bar_height(all * second).max(3))).round() as i32;
             let height = if lost > 0.0 { height.max(2) } else { 0 };
             y -= height;
             canvas.fill(x, y, HISTOGRAM_BIN_WIDTH_PX.min(axis.right - x), height, palette::loss_color(*loss));

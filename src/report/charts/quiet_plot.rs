@@ -40,20 +40,23 @@ fn draw_risk_bar_chart(proof: &Proof) -> Canvas {
         LegendEntry::new(Swatch::Bar, VERMILLION, "fault during this upgrade"),
     ];
     legend::draw_legend(&mut canvas, CONTENT_LEFT_PX, 50, &[("", items)]);
-    let most = rows.iter().map(|day| day.exposed_s.max(day.in_upgrade_s)).fold(1.0, f64::max);
+    let most = rows.iter().map(|comparison| comparison.exposed_s.max(comparison.in_upgrade_s)).fold(1.0, f64::max);
     canvas.fill(PLOT_LEFT_PX, PLOT_TOP_PX, PLOT_RIGHT_PX - PLOT_LEFT_PX, plot_height, PANEL_COLOR);
-    for (place, day) in rows.iter().enumerate() {
-        draw_risk_bar_row(&mut canvas, PLOT_TOP_PX + FAULT_ROW_HEIGHT_PX * place as i32, day, most);
+    for (place, comparison) in rows.iter().enumerate() {
+        draw_risk_bar_row(&mut canvas, PLOT_TOP_PX + FAULT_ROW_HEIGHT_PX * place as i32, comparison, most);
     }
     canvas
 }
 
-fn draw_risk_bar_row(canvas: &mut Canvas, top: i32, day: &ControlRunComparison, axis_max: f64) {
-    let name = truncate_to(&day.faults, PLOT_LEFT_PX - 50, LABEL_FONT_PX, false);
+fn draw_risk_bar_row(canvas: &mut Canvas, top: i32, comparison: &ControlRunComparison, axis_max: f64) {
+    let name = truncate_to(&comparison.faults, PLOT_LEFT_PX - 50, LABEL_FONT_PX, false);
     canvas.text((PLOT_LEFT_PX - 14, top + FAULT_ROW_HEIGHT_PX / 2), &name, LABEL_FONT_PX, TEXT_COLOR, Align::End);
-    let at_rest =
-        if day.lasts { (axis_max, "no recovery".to_owned()) } else { (day.exposed_s, format_duration(day.exposed_s)) };
-    let bars = [(at_rest, BLUE), ((day.in_upgrade_s, format_duration(day.in_upgrade_s)), VERMILLION)];
+    let at_rest = if comparison.lasts {
+        (axis_max, "no recovery".to_owned())
+    } else {
+        (comparison.exposed_s, format_duration(comparison.exposed_s))
+    };
+    let bars = [(at_rest, BLUE), ((comparison.in_upgrade_s, format_duration(comparison.in_upgrade_s)), VERMILLION)];
     for (place, ((seconds, told), color)) in bars.into_iter().enumerate() {
         let y = top + 7 + place as i32 * (BAR_HEIGHT_PX + 3);
         let width = (seconds / axis_max * f64::from(PLOT_RIGHT_PX - PLOT_LEFT_PX)).round() as i32;

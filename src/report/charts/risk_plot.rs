@@ -59,9 +59,9 @@ fn draw_fault_impact_plot(proof: &Proof) -> Canvas {
     let bottom = kinds_top + PLOT_ROW_HEIGHT_PX * map.target_counts_by_kind.len() as i32;
     let mut canvas = Canvas::new(CHART_WIDTH_PX, bottom + PLOT_BOTTOM_MARGIN_PX);
     canvas.title(&format!("{}, {}: when one fault does extra harm", proof.scenario.name, proof.strategy));
-    let shades = |ink: Rgba| {
+    let shades = |color: Rgba| {
         let entry =
-            |shade: HarmShade| LegendEntry::new(Swatch::Solid, ink.with_opacity(shade.opacity_percent), shade.label);
+            |shade: HarmShade| LegendEntry::new(Swatch::Solid, color.with_opacity(shade.opacity_percent), shade.label);
         HARM_SHADES.map(entry).to_vec()
     };
     let rows = [("Flaw, by extra harm", shades(VERMILLION)), ("Residual risk, by extra harm", shades(BLUE))];
@@ -72,10 +72,10 @@ fn draw_fault_impact_plot(proof: &Proof) -> Canvas {
     let activities = (PLOT_TOP_PX..).step_by(PLOT_ROW_HEIGHT_PX as usize).zip(&map.notable_periods);
     let kinds = (kinds_top..).step_by(PLOT_ROW_HEIGHT_PX as usize).zip(&map.target_counts_by_kind);
     let labels = activities.clone().map(|(top, (label, _))| (top, *label, MUTED_TEXT_COLOR));
-    for (top, label, ink) in labels.chain(kinds.clone().map(|(top, (kind, _))| (top, *kind, TEXT_COLOR))) {
+    for (top, label, color) in labels.chain(kinds.clone().map(|(top, (kind, _))| (top, *kind, TEXT_COLOR))) {
         canvas.fill(PLOT_LEFT_PX, top + 1, PLOT_RIGHT_PX - PLOT_LEFT_PX, PLOT_ROW_HEIGHT_PX - 2, PANEL_COLOR);
         let label = truncate_to(label, PLOT_LEFT_PX - 40, LABEL_FONT_PX, false);
-        canvas.text((PLOT_LEFT_PX - 12, top + PLOT_ROW_HEIGHT_PX / 2), &label, LABEL_FONT_PX, ink, Align::End);
+        canvas.text((PLOT_LEFT_PX - 12, top + PLOT_ROW_HEIGHT_PX / 2), &label, LABEL_FONT_PX, color, Align::End);
     }
     draw_time_axis(&mut canvas, end, bottom, &x);
     for (top, (_, periods)) in activities {
@@ -86,20 +86,20 @@ fn draw_fault_impact_plot(proof: &Proof) -> Canvas {
     for (top, (kind, _)) in kinds {
         // Keep only the most harmful fault injection in each column of the plot, because overlapping translucent marks
         // would look darker.
-        let mut columns = std::collections::BTreeMap::new();
+        let mut worst_by_column = std::collections::BTreeMap::new();
         for mark in map.points.iter().filter(|mark| mark.kind == *kind) {
             let worst: &mut (bool, u64) =
-                columns.entry((x(mark.second as f64) - PLOT_LEFT_PX) / INJECTION_MARK_WIDTH_PX).or_default();
+                worst_by_column.entry((x(mark.second as f64) - PLOT_LEFT_PX) / INJECTION_MARK_WIDTH_PX).or_default();
             // An `extra_ms` of 0 marks an invariant violation, which has no duration. Rank it as the longest possible
             // harm.
             *worst = (*worst).max((mark.is_flaw, if mark.extra_ms == 0 { u64::MAX } else { mark.extra_ms }));
         }
-        for (column, (is_flaw, extra_ms)) in columns {
+        for (column, (is_flaw, extra_ms)) in worst_by_column {
             let shade = HARM_SHADES.iter().rfind(|shade| extra_ms >= shade.min_extra_ms);
-            let ink = if is_flaw { VERMILLION } else { BLUE };
-            let ink = ink.with_opacity(shade.map_or(100, |shade| shade.opacity_percent));
+            let color = if is_flaw { VERMILLION } else { BLUE };
+            let color = color.with_opacity(shade.map_or(100, |shade| shade.opacity_percent));
             let left = PLOT_LEFT_PX + column * INJECTION_MARK_WIDTH_PX;
-            canvas.fill(left, top + 2, INJECTION_MARK_WIDTH_PX, PLOT_ROW_HEIGHT_PX - 4, ink);
+            canvas.fill(left, top + 2, INJECTION_MARK_WIDTH_PX, PLOT_ROW_HEIGHT_PX - 4, color);
         }
     }
     canvas

@@ -40,19 +40,19 @@ fn draw_node(canvas: &mut Canvas, axis: &TimeAxis, row: PanelArea, lane: &Timeli
             canvas.fill(x, row.top, w, row.height, version_color(version, versions));
         }
     }
-    for &stretch in &lane.unready {
-        if let Some((x, w)) = axis.pixel_span(stretch, MIN_PHASE_WIDTH_PX) {
+    for &interval in &lane.unready {
+        if let Some((x, w)) = axis.pixel_span(interval, MIN_PHASE_WIDTH_PX) {
             canvas.fill(x, row.bottom() - 3, w, 3, TEXT_COLOR);
         }
     }
     // Leave a strip at the bottom of the node's row free of phase bars, so that its version and readiness stay visible.
-    let rim = (row.height / 7).clamp(1, 4);
-    for &(stretch, phase) in &lane.phases {
-        if let Some((x, w)) = axis.pixel_span(stretch, MIN_PHASE_WIDTH_PX) {
-            canvas.fill(x, row.top, w, row.height - rim, palette::phase_color(phase));
+    let strip_height = (row.height / 7).clamp(1, 4);
+    for &(interval, phase) in &lane.phases {
+        if let Some((x, w)) = axis.pixel_span(interval, MIN_PHASE_WIDTH_PX) {
+            canvas.fill(x, row.top, w, row.height - strip_height, palette::phase_color(phase));
         }
     }
-    draw_phase_names(canvas, axis, row, rim, lane);
+    draw_phase_names(canvas, axis, row, strip_height, lane);
     draw_version_names(canvas, axis, row, lane);
 }
 
@@ -64,12 +64,12 @@ fn draw_phase_names(
     bottom_strip_height: i32,
     lane: &TimelineLane,
 ) {
-    for &(stretch, phase) in &lane.phases {
-        let Some((x, w)) = axis.pixel_span(stretch, MIN_PHASE_WIDTH_PX) else { continue };
+    for &(interval, phase) in &lane.phases {
+        let Some((x, w)) = axis.pixel_span(interval, MIN_PHASE_WIDTH_PX) else { continue };
         if row.height >= MIN_NODE_ROW_HEIGHT_PX - 2 && text_width(phase.name(), SMALL_FONT_PX, false) + 6 <= w {
-            let ink = if palette::phase_is_dark(phase) { WHITE } else { TEXT_COLOR };
+            let color = if palette::phase_is_dark(phase) { WHITE } else { TEXT_COLOR };
             let middle = (x + w / 2, row.top + (row.height - bottom_strip_height) / 2);
-            canvas.text(middle, phase.name(), SMALL_FONT_PX, ink, Align::Middle);
+            canvas.text(middle, phase.name(), SMALL_FONT_PX, color, Align::Middle);
         }
     }
 }
@@ -82,7 +82,7 @@ fn draw_version_names(canvas: &mut Canvas, axis: &TimeAxis, row: PanelArea, lane
     for &(life, version) in &lane.instance_lifetimes {
         let mut free: Option<(f64, f64)> = None;
         let mut at = life.0.max(axis.start_secs);
-        let busy = lane.phases.iter().map(|&(stretch, _)| stretch).filter(|&(_, to)| to > life.0);
+        let busy = lane.phases.iter().map(|&(interval, _)| interval).filter(|&(_, to)| to > life.0);
         for (from, to) in busy.chain([(life.1, life.1)]) {
             let gap = (at, from.min(life.1));
             if free.is_none_or(|best| gap.1 - gap.0 > best.1 - best.0) {
@@ -122,14 +122,14 @@ pub(crate) fn draw_pool(
     let (mut by_version, mut by_phase) =
         (NodeAreaChart::new(bins, versions.len() + 1), NodeAreaChart::new(bins, StepPhase::ALL.len()));
     for lane in lanes {
-        lane.unready.iter().for_each(|stretch| by_version.count_node_during(axis, seconds, *stretch, versions.len()));
+        lane.unready.iter().for_each(|interval| by_version.count_node_during(axis, seconds, *interval, versions.len()));
         for &(life, version) in &lane.ready {
             let series = versions.iter().position(|&other| other == version).unwrap_or_default();
             by_version.count_node_during(axis, seconds, life, series);
         }
-        for &(stretch, phase) in &lane.phases {
+        for &(interval, phase) in &lane.phases {
             let series = StepPhase::ALL.iter().position(|&other| other == phase).unwrap_or_default();
-            by_phase.count_node_during(axis, seconds, stretch, series);
+            by_phase.count_node_during(axis, seconds, interval, series);
         }
     }
     let most = by_phase.max_total();
@@ -209,8 +209,8 @@ impl NodeAreaChart {
             let x = axis.left + start as i32 * AREA_CHART_COLUMN_WIDTH_PX;
             let w = if end == columns { axis.right - x } else { (end - start) as i32 * AREA_CHART_COLUMN_WIDTH_PX };
             let mut under = 0;
-            for (top, &ink) in shape.into_iter().zip(series_colors) {
-                canvas.fill(x, bottom - top, w, top - under, ink);
+            for (top, &color) in shape.into_iter().zip(series_colors) {
+                canvas.fill(x, bottom - top, w, top - under, color);
                 under = top;
             }
             start = end;

@@ -52,14 +52,19 @@ impl SweepCharts {
     }
     /// Charts the lost requests and upgrade durations of the best-ranked scenarios in a comparison, with one series for
     /// each. The number of available colours limits how many are shown.
-    pub fn of_comparison(found: &Comparison) -> Option<SweepCharts> {
-        let name = match found.rows.len() > SERIES_COLORS.len() {
-            true => format!("{}, top {} of {} variants", found.scenario.name, SERIES_COLORS.len(), found.rows.len()),
-            false => found.scenario.name.clone(),
+    pub fn of_comparison(comparison: &Comparison) -> Option<SweepCharts> {
+        let name = match comparison.rows.len() > SERIES_COLORS.len() {
+            true => format!(
+                "{}, top {} of {} variants",
+                comparison.scenario.name,
+                SERIES_COLORS.len(),
+                comparison.rows.len()
+            ),
+            false => comparison.scenario.name.clone(),
         };
         // Truncate each legend label to 260 pixels, so that three labels fit in a row.
         let label = |rank: usize, label: &str| truncate_to(&format!("#{rank} {label}"), 260, SMALL_FONT_PX, false);
-        let sweeps = found.rows.iter().zip(1..).map(|(row, rank)| (label(rank, &row.label), &row.sweep));
+        let sweeps = comparison.rows.iter().zip(1..).map(|(row, rank)| (label(rank, &row.label), &row.sweep));
         SweepCharts::from_sweeps(&name, sweeps)
     }
     fn from_sweeps<'a>(
@@ -130,8 +135,8 @@ fn chart_title(scenario: &str, lines: &[ChartSeries<'_>]) -> String {
             }
         }
         lines => {
-            let sound = lines.iter().filter(|line| line.sweep.losing() == 0).count();
-            format!("{scenario}: {sound} of {} configurations lost no requests in any run", lines.len())
+            let lossless_count = lines.iter().filter(|line| line.sweep.losing() == 0).count();
+            format!("{scenario}: {lossless_count} of {} configurations lost no requests in any run", lines.len())
         }
     }
 }
@@ -218,7 +223,7 @@ fn draw_lost_requests_cdf(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
     let most = lines.iter().filter_map(|line| line.sweep.lost.keys().next_back()).max().copied().unwrap_or_default();
     let decades = (1..).find(|decades| most < 10_u64.saturating_pow(*decades)).unwrap_or(1);
     // Map a count of lost requests to a logarithmic axis that includes zero: 0 maps to 0, 1 to 1, and 10 to 2.
-    let place = |lost: f64| if lost < 1.0 { 0.0 } else { 1.0 + libm::log10(lost) };
+    let axis_position = |lost: f64| if lost < 1.0 { 0.0 } else { 1.0 + libm::log10(lost) };
     let frame = PanelFrame { x_range: (84, 580), y_range: (130, 370), x_max: f64::from(decades) + 1.0 };
     let label = |power: u32| match power {
         0 => (frame.x_pixel(0.0), "none".to_owned()),
@@ -230,7 +235,7 @@ fn draw_lost_requests_cdf(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
     draw_axes(canvas, frame, "share of runs that lost at most this many requests", &ticks);
     draw_series(canvas, lines, |line| {
         let shares = cumulative_run_shares(line.sweep.lost.iter(), line.sweep.runs());
-        step_curve_path(frame, 0.0, shares.map(|(lost, share)| (frame.x_pixel(place(lost)), share)))
+        step_curve_path(frame, 0.0, shares.map(|(lost, share)| (frame.x_pixel(axis_position(lost)), share)))
     });
 }
 

@@ -80,8 +80,8 @@ fn draw_timeline(outcome: &Outcome, trace: &Trace) -> Canvas {
     draw_heading(&mut canvas, outcome, trace);
     let legend = legend_rows(outcome, trace, &data);
     // Draw the legend on a throwaway canvas first to get its height, so that it can be aligned with the bottom edge.
-    let height = legend::draw_legend(&mut Canvas::new(0, 0), CONTENT_LEFT_PX, 0, &legend);
-    let bottom = CHART_HEIGHT_PX - 14 - height;
+    let legend_height = legend::draw_legend(&mut Canvas::new(0, 0), CONTENT_LEFT_PX, 0, &legend);
+    let bottom = CHART_HEIGHT_PX - 14 - legend_height;
     legend::draw_legend(&mut canvas, CONTENT_LEFT_PX, bottom, &legend);
     draw_panels(&mut canvas, &axis, bottom - 50, outcome, trace, &data);
     canvas
@@ -93,13 +93,13 @@ fn draw_heading(canvas: &mut Canvas, outcome: &Outcome, trace: &Trace) {
     let room = CONTENT_WIDTH_PX;
     let size = [24, 22, 20, 18, 16].into_iter().find(|&size| text_width(&title, size, true) <= room).unwrap_or(16);
     canvas.bold_text((CONTENT_LEFT_PX, 32), &truncate_to(&title, room, size, true), size, TEXT_COLOR, Align::Start);
-    let (word, ink) = match outcome.verdict {
+    let (word, color) = match outcome.verdict {
         Verdict::Holds => ("HOLDS", GREEN),
         Verdict::Refuted => ("REFUTED", VERMILLION),
         Verdict::Undecided => ("UNDECIDED", palette::phase_color(StepPhase::Gate)),
     };
     let width = text_width(word, SMALL_FONT_PX, true) + 16;
-    canvas.fill(CONTENT_LEFT_PX, 54, width, 18, ink);
+    canvas.fill(CONTENT_LEFT_PX, 54, width, 18, color);
     canvas.bold_text((CONTENT_LEFT_PX + width / 2, 63), word, SMALL_FONT_PX, WHITE, Align::Middle);
     let hash: String = outcome.scenario.hash.chars().take(12).collect();
     let run = format!(
@@ -124,29 +124,29 @@ fn draw_panels(
     data: &TimelineData,
 ) {
     let first = CONTENT_TOP_PX + fault_marks::label_row_height(&outcome.faults_fired);
-    let etcd = if outcome.etcd.is_some() { 54 } else { 0 };
-    let losses = if data.losses.is_empty() { 56 } else { 84 };
-    let clients = data.clients.len() as i32 * panels::API_CLIENT_ROW_HEIGHT_PX;
-    let app = |shown: usize| if shown > 2 { 44 } else { 52 };
+    let etcd_height = if outcome.etcd.is_some() { 54 } else { 0 };
+    let losses_height = if data.losses.is_empty() { 56 } else { 84 };
+    let clients_height = data.clients.len() as i32 * panels::API_CLIENT_ROW_HEIGHT_PX;
+    let workload_height = |shown: usize| if shown > 2 { 44 } else { 52 };
     let note = |left_out: &str| if left_out.is_empty() { 0 } else { 16 };
     // Computes the height in pixels that remains for the rows of nodes, given the workloads that get a panel each.
-    let room = |(shown, left_out): &(Vec<&ReadyPodSeries>, String)| {
-        let apps = shown.len() as i32 * (app(shown.len()) + PANEL_GAP_PX) + note(left_out);
-        let gaps = if clients > 0 { 4 * PANEL_GAP_PX } else { 3 * PANEL_GAP_PX };
-        bottom - first - (etcd + 26 + clients + apps + losses + gaps)
+    let height_for_nodes = |(shown, left_out): &(Vec<&ReadyPodSeries>, String)| {
+        let apps = shown.len() as i32 * (workload_height(shown.len()) + PANEL_GAP_PX) + note(left_out);
+        let gaps = if clients_height > 0 { 4 * PANEL_GAP_PX } else { 3 * PANEL_GAP_PX };
+        bottom - first - (etcd_height + 26 + clients_height + apps + losses_height + gaps)
     };
     let mut apps = worst_workloads_and_note(&data.apps, &outcome.requests, MAX_WORKLOAD_PANELS);
-    if !lanes_fit(&data.lanes, room(&apps)) {
+    if !lanes_fit(&data.lanes, height_for_nodes(&apps)) {
         apps = worst_workloads_and_note(&data.apps, &outcome.requests, 1);
     }
-    let room = room(&apps);
+    let height_for_nodes = height_for_nodes(&apps);
     let (shown, left_out) = apps;
-    let (app, note) = (app(shown.len()), note(&left_out));
-    let rows = node_rows_height(&data.lanes, room);
-    let spare = (room - rows).max(0);
+    let (workload_height, note) = (workload_height(shown.len()), note(&left_out));
+    let rows = node_rows_height(&data.lanes, height_for_nodes);
+    let unused_height = (height_for_nodes - rows).max(0);
     // Give half of the unused height to the workloads' panels, and the other half to the panel of lost requests.
-    let app = app + spare / 2 / (shown.len() as i32).max(1);
-    let losses = losses + spare - spare / 2;
+    let workload_height = workload_height + unused_height / 2 / (shown.len() as i32).max(1);
+    let losses_height = losses_height + unused_height - unused_height / 2;
     let mut top = first;
     let mut next = |height: i32| {
         let area = PanelArea { top, height };
@@ -154,30 +154,30 @@ fn draw_panels(
         area
     };
     let lanes = next(rows);
-    let (etcd, api, clients) = (next(etcd), next(26), next(clients));
-    let apps = shown.iter().map(|_| next(app)).collect_vec();
+    let (etcd_area, api_area, clients_area) = (next(etcd_height), next(26), next(clients_height));
+    let apps = shown.iter().map(|_| next(workload_height)).collect_vec();
     let note = next(note);
-    let losses = next(losses);
-    let all = PanelArea { top: first, height: losses.top + losses.height - first };
-    draw_timeline_grid(canvas, axis, all, &[&[etcd, api][..], &apps, &[losses]].concat());
+    let losses_area = next(losses_height);
+    let all = PanelArea { top: first, height: losses_area.top + losses_area.height - first };
+    draw_timeline_grid(canvas, axis, all, &[&[etcd_area, api_area][..], &apps, &[losses_area]].concat());
     draw_node_rows(canvas, axis, lanes, data);
     if outcome.etcd.is_some() {
-        panels::draw_etcd(canvas, axis, etcd, &series::etcd_failure_tolerance(trace));
+        panels::draw_etcd(canvas, axis, etcd_area, &series::etcd_failure_tolerance(trace));
     }
-    panels::draw_api(canvas, axis, api, &series::api_health(trace));
-    panels::draw_api_clients(canvas, axis, clients, &data.clients);
-    for (area, app) in apps.into_iter().zip(shown) {
-        panels::draw_ready_pods(canvas, axis, area, app);
+    panels::draw_api(canvas, axis, api_area, &series::api_health(trace));
+    panels::draw_api_clients(canvas, axis, clients_area, &data.clients);
+    for (area, workload) in apps.into_iter().zip(shown) {
+        panels::draw_ready_pods(canvas, axis, area, workload);
     }
     if !left_out.is_empty() {
         canvas.muted_text((axis.left, note.top + 4), &left_out, Align::Start);
     }
-    let asked = RequestSeries {
+    let requests = RequestSeries {
         rates: &series::request_rates(trace),
         lost_requests: &data.losses,
         at_risk_intervals: &data.at_risk_intervals,
     };
-    panels::draw_requests(canvas, axis, losses, &asked);
+    panels::draw_requests(canvas, axis, losses_area, &requests);
     fault_marks::draw_fault_markers(canvas, axis, all, &outcome.faults_fired);
 }
 
@@ -212,16 +212,16 @@ fn draw_timeline_grid(canvas: &mut Canvas, axis: &TimeAxis, whole_area: PanelAre
     let step = tick_interval(axis.end_secs - axis.start_secs);
     let bottom = whole_area.top + whole_area.height;
     // Show hours in every tick label if the time axis reaches 100 minutes, so that all labels have the same format.
-    let hours = axis.end_secs >= 6000.0;
+    let shows_hours = axis.end_secs >= 6000.0;
     let mut at = (axis.start_secs / step).ceil() * step;
     while at <= axis.end_secs {
         let x = axis.x_of_time(at);
         canvas.line((x, whole_area.top - 4), (x, bottom + 4), GRID_LINE_COLOR);
-        let label = if hours { clock_with_hours(at) } else { clock(at) };
+        let label = if shows_hours { clock_with_hours(at) } else { clock(at) };
         canvas.muted_text((x, bottom + 14), &label, Align::Middle);
         at += step;
     }
-    let unit = if hours { "hours:minutes:seconds" } else { "minutes:seconds" };
+    let unit = if shows_hours { "hours:minutes:seconds" } else { "minutes:seconds" };
     canvas.muted_text((axis.left - 40, bottom + 14), unit, Align::End);
 }
 
@@ -284,12 +284,13 @@ fn draw_node_rows(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, data: &
     let pools = group_by_pool(lanes);
     let gap = 12;
     // A node pool with upgrade phases to show gets twice the height of a pool that is not upgraded.
-    let shares = |members: &[&TimelineLane]| if members.iter().any(|lane| !lane.phases.is_empty()) { 2 } else { 1 };
-    let all: i32 = pools.iter().map(|(_, members)| shares(members)).sum();
-    let each = (area.height - height - gap * pools.len() as i32) / all.max(1);
+    let height_weight =
+        |members: &[&TimelineLane]| if members.iter().any(|lane| !lane.phases.is_empty()) { 2 } else { 1 };
+    let total_weight: i32 = pools.iter().map(|(_, members)| height_weight(members)).sum();
+    let unit_height = (area.height - height - gap * pools.len() as i32) / total_weight.max(1);
     let mut top = area.top + height + gap;
     for (name, members) in &pools {
-        let height = each * shares(members);
+        let height = unit_height * height_weight(members);
         rows::draw_pool(canvas, axis, PanelArea { top, height }, name, members, &data.versions);
         top += height + gap;
     }

@@ -98,12 +98,16 @@ fn recommendation_html(comparison: &Comparison) -> String {
     if let Some(row) = comparison.rows.first().filter(|_| comparison.winner.is_some()) {
         headline = format!("Use {}", row.label);
         let table = content::ranking_and_costs_table(comparison);
-        // Show only the table's columns from "duration" on as summary tiles. The earlier columns are the ranking
-        // criteria, which the text above the tiles already states.
-        let start = table.columns.iter().position(|column| column.short_heading == "duration").unwrap_or_default();
+        // Make summary tiles only of the table's columns from "duration" on. The earlier columns are the ranking
+        // criteria, which the text that recommends the winner already states.
+        let first_tile_column =
+            table.columns.iter().position(|column| column.short_heading == "duration").unwrap_or_default();
         let tile =
             |it: &content::MetricColumn| format!("<div><dt>{}</dt><dd>{}</dd></div>", it.long_heading, it.cells[0]);
-        figures = format!("<dl class=\"figures\">{}</dl>", table.columns[start..].iter().map(tile).collect::<String>());
+        figures = format!(
+            "<dl class=\"figures\">{}</dl>",
+            table.columns[first_tile_column..].iter().map(tile).collect::<String>()
+        );
     }
     format!(
         "<section id=\"recommendation\" class=\"{}\">\n<p class=\"eyebrow\">Recommendation</p><h2>{}</h2>\n\

@@ -85,7 +85,7 @@ pub fn answers(tried: &[((usize, &Lab), bool)]) -> Json {
 
 /// The solutions of these training labs as JSON, each with its defects.
 pub(crate) fn lab_solutions_json(labs: &[LabWithDefects]) -> Json {
-    let one = |LabWithDefects { lab, defects }: &LabWithDefects| {
+    let to_json = |LabWithDefects { lab, defects }: &LabWithDefects| {
         let answers: Map<String, Json> =
             lab.questions.iter().map(|question| (question.key.clone(), json!(question.answers.first()))).collect();
         let diffs =
@@ -102,5 +102,5 @@ pub(crate) fn lab_solutions_json(labs: &[LabWithDefects]) -> Json {
             "why": lab.explanation,
         })
     };
-    labs.iter().map(one).collect()
+    labs.iter().map(to_json).collect()
 }

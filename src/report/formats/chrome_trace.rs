@@ -93,7 +93,7 @@ fn trace_instant_events(trace: &Trace) -> Vec<Json> {
             "ph": "i", "s": "g", "name": name, "pid": CLUSTER_TRACE_PID, "tid": 0, "ts": seconds_to_micros(at)
         })
     };
-    let of = |record: &crate::observe::trace::Record| {
+    let to_event = |record: &crate::observe::trace::Record| {
         let at = record.at.secs_f64();
         let fault = |fault: crate::world::ids::FaultId| trace.names.faults.get(fault.0 as usize).cloned();
         match record.fact {
@@ -105,5 +105,5 @@ fn trace_instant_events(trace: &Trace) -> Vec<Json> {
             _ => None,
         }
     };
-    trace.records.iter().filter_map(of).collect_vec()
+    trace.records.iter().filter_map(to_event).collect_vec()
 }

@@ -69,11 +69,11 @@ fn workload_suite(scenario: &str, findings: &[Finding], safe: &[ObjectName]) -> 
 
 fn junit_cases_for_run(outcome: &Outcome) -> Vec<TestCase> {
     let class = format!("{}.seed-{}", outcome.scenario.name, outcome.seed);
-    let mut names = laws::CATALOG.iter().map(laws::BuiltinInvariant::name).collect_vec();
+    let mut case_names = laws::CATALOG.iter().map(laws::BuiltinInvariant::name).collect_vec();
     // Besides one JUnit test case per built-in invariant, add one for each other cause of failure, such as a simulation
     // limit.
-    names.extend(outcome.reasons.iter().map(|reason| reason.law.as_str()).filter(|law| laws::find(law).is_none()));
-    names.dedup();
+    case_names.extend(outcome.reasons.iter().map(|reason| reason.law.as_str()).filter(|law| laws::find(law).is_none()));
+    case_names.dedup();
     let case = |name: &str| {
         let broken = outcome.reasons.iter().filter(|reason| reason.law == name).collect_vec();
         let messages = broken.iter().map(|reason| reason.message.as_str()).collect_vec();
@@ -81,7 +81,7 @@ fn junit_cases_for_run(outcome: &Outcome) -> Vec<TestCase> {
         let causes = causes.chain(next_steps_text(&suggested_next_steps(outcome))).collect_vec();
         test_case(&class, name, junit_case_status(&messages.join("; "), &causes.join("\n\n")))
     };
-    names.into_iter().map(case).collect_vec()
+    case_names.into_iter().map(case).collect_vec()
 }
 
 fn junit_cases_for_proof(proof: &Proof) -> Vec<TestCase> {
@@ -89,9 +89,11 @@ fn junit_cases_for_proof(proof: &Proof) -> Vec<TestCase> {
     let stage = |stage: &crate::prove::report::ProofStage| {
         let name = format!("{} faults, {}", stage.faults, stage.method.name());
         let refuted = if stage.tally.refuted > 0 { proof.finding.as_str() } else { "" };
-        let found = proof.counterexample.as_ref().filter(|found| found.faults == stage.faults as usize);
-        let causes =
-            found.map(|found| causal_chain_text(&[&found.plans_own.faults[..], &found.plans_own.chain].concat()));
+        let counterexample =
+            proof.counterexample.as_ref().filter(|counterexample| counterexample.faults == stage.faults as usize);
+        let causes = counterexample.map(|counterexample| {
+            causal_chain_text(&[&counterexample.plans_own.faults[..], &counterexample.plans_own.chain].concat())
+        });
         let causes = causes.into_iter().chain(next_steps_text(&proof.next)).collect_vec();
         test_case(&class, &name, junit_case_status(refuted, &causes.join("\n\n")))
     };

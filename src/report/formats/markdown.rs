@@ -67,12 +67,12 @@ fn run_summary_markdown_lines(outcome: &Outcome) -> Vec<String> {
     if !reasons.is_empty() {
         lines.push(String::new());
     }
-    let told = |reason: &crate::sim::outcome::Reason| {
+    let reason_lines = |reason: &crate::sim::outcome::Reason| {
         let head =
             format!("- **{}** at {}: {}", escape_md(&reason.law), instant(reason.at_s), escape_md(&reason.message));
         [vec![head], if outcome.findings.is_empty() { causal_chain_lines(&reason.cause) } else { Vec::new() }].concat()
     };
-    lines.extend(reasons.iter().take(MAX_LISTED_VIOLATIONS).flat_map(told));
+    lines.extend(reasons.iter().take(MAX_LISTED_VIOLATIONS).flat_map(reason_lines));
     if let Some(more) = reasons.len().checked_sub(MAX_LISTED_VIOLATIONS).filter(|more| *more > 0) {
         lines.push(format!("- and {more} more"));
     }

@@ -111,8 +111,8 @@ fn sarif_results(run_or_proof: RenderedResult<'_>) -> Vec<SarifResult<'_>> {
         RenderedResult::Run(outcome, _) => {
             // Report the run's verdict `reasons` only if it has no unaccepted findings, which would describe the same
             // violations. An undecided run or a run from `sim::run` has none.
-            let is_explained = outcome.findings.iter().any(|finding| !finding.accepted);
-            let reasons = outcome.reasons.iter().filter(|_| !is_explained);
+            let has_unaccepted_findings = outcome.findings.iter().any(|finding| !finding.accepted);
+            let reasons = outcome.reasons.iter().filter(|_| !has_unaccepted_findings);
             let reasons = reasons.map(|reason| SarifResult::from_rule(&reason.law, &reason.message, &reason.cause));
             outcome.findings.iter().map(SarifResult::from_finding).chain(reasons).collect_vec()
         }
@@ -141,24 +141,28 @@ fn sarif_rule_json(name: &str, about: &str, details: &str) -> Json {
 }
 
 fn sarif_result_json(entry: &SarifResult<'_>, origin: ResultOrigin<'_>) -> Json {
-    let at = |location: &'_ str| {
+    let parse_location = |location: &'_ str| {
         let (file, line) = location.rsplit_once(':')?;
         // Ignore a file name in angle brackets, such as `<stdin>`, because a SARIF viewer cannot open it.
         Some((path_to_uri_reference(file), line.parse::<u32>().ok()?)).filter(|_| !file.starts_with('<'))
     };
-    let (file, line) = entry.location.and_then(at).unwrap_or_else(|| (path_to_uri_reference(origin.path), 1));
+    let (file, line) =
+        entry.location.and_then(parse_location).unwrap_or_else(|| (path_to_uri_reference(origin.path), 1));
     let region = json!({ "startLine": line, "startColumn": 1, "endLine": line });
-    let place = json!({ "artifactLocation": { "uri": file }, "region": region });
+    let physical_location = json!({ "artifactLocation": { "uri": file }, "region": region });
     let mut result = json!({
         "ruleId": entry.rule, "level": if entry.level == SarifLevel::Error { "error" } else { "note" },
-        "message": { "text": entry.message }, "locations": [{ "physicalLocation": place }],
+        "message": { "text": entry.message }, "locations": [{ "physicalLocation": physical_location }],
         "partialFingerprints": { "rollproofFinding/v1": entry.fingerprint },
     });
     if entry.level == SarifLevel::Accepted {
         result["suppressions"] = json!([{ "kind": "external", "status": "accepted" }]);
     }
     if !entry.causal_chain.is_empty() {
-        let step = |line: &String| json!({ "location": { "physicalLocation": place, "message": { "text": reformat_timestamp(line) } } });
+        let step = |line: &String| {
+            let message = json!({ "text": reformat_timestamp(line) });
+            json!({ "location": { "physicalLocation": physical_location, "message": message } })
+        };
         let steps = entry.causal_chain.iter().map(step).collect_vec();
         result["codeFlows"] = json!([{ "threadFlows": [{ "locations": steps }] }]);
     }

@@ -73,16 +73,18 @@ fn stopped_api_clients(fact: &Fact, trace: &Trace) -> Vec<ApiClientId> {
 /// One time series for each kind of API client in the trace. Clients on a powered-off node are not counted.
 pub(crate) fn api_client_series(trace: &Trace) -> Vec<ApiClientSeries> {
     let mut known: BTreeMap<ApiClientId, bool> = BTreeMap::new();
-    let mut off: BTreeSet<NodeId> = BTreeSet::new();
+    let mut powered_off: BTreeSet<NodeId> = BTreeSet::new();
     let mut now = [ApiClientCounts::default(); API_CLIENT_KIND_NAMES.len()];
     let mut steps: [StepSeries<ApiClientCounts>; API_CLIENT_KIND_NAMES.len()] = Default::default();
     for record in &trace.records {
         match record.fact {
-            Fact::MachineOff { node } => _ = off.insert(node),
-            Fact::MachineUp { node } => _ = off.remove(&node),
+            Fact::MachineOff { node } => _ = powered_off.insert(node),
+            Fact::MachineUp { node } => _ = powered_off.remove(&node),
             // Skip API server connections from a node that is powered off, because no client there is waiting for a
             // response.
-            Fact::ClientServed { client, .. } if api_client_node(client).is_some_and(|node| off.contains(&node)) => {
+            Fact::ClientServed { client, .. }
+                if api_client_node(client).is_some_and(|node| powered_off.contains(&node)) =>
+            {
                 continue;
             }
             _ => {}

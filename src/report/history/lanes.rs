@@ -39,7 +39,7 @@ pub(crate) enum LaneKind {
 /// Builds the lanes: group-wide upgrade steps first, then control-plane nodes, then node pools, each in node order.
 pub(crate) fn build_timeline_lanes(outcome: &Outcome, trace: &Trace) -> Vec<TimelineLane> {
     let mut lanes: Vec<TimelineLane> = Vec::new();
-    let mut places: BTreeMap<String, usize> = BTreeMap::new();
+    let mut index_by_name: BTreeMap<String, usize> = BTreeMap::new();
     let mut lane_of: Vec<usize> = Vec::with_capacity(trace.names.nodes.len());
     for (node, label) in trace.names.nodes.entries() {
         let base = without_replacement_number(label);
@@ -47,7 +47,7 @@ pub(crate) fn build_timeline_lanes(outcome: &Outcome, trace: &Trace) -> Vec<Time
             Some(Some(_)) => LaneKind::ControlPlane,
             Some(None) | None => LaneKind::Pool(pool_name_from_node_name(base).to_owned()),
         };
-        let index = *places.entry(base.to_owned()).or_insert_with(|| {
+        let index = *index_by_name.entry(base.to_owned()).or_insert_with(|| {
             lanes.push(TimelineLane::new(base, kind));
             lanes.len() - 1
         });
@@ -61,8 +61,8 @@ pub(crate) fn build_timeline_lanes(outcome: &Outcome, trace: &Trace) -> Vec<Time
     for step in &outcome.upgrade.steps {
         let Some(&phase) = StepPhase::ALL.iter().find(|phase| phase.name() == step.phase) else { continue };
         let unit = step.unit.as_str();
-        let base = if places.contains_key(unit) { unit } else { without_replacement_number(unit) };
-        let index = *places.entry(base.to_owned()).or_insert_with(|| {
+        let base = if index_by_name.contains_key(unit) { unit } else { without_replacement_number(unit) };
+        let index = *index_by_name.entry(base.to_owned()).or_insert_with(|| {
             lanes.push(TimelineLane::new(base, LaneKind::UpgradeSteps));
             lanes.len() - 1
         });
@@ -134,44 +134,44 @@ fn node_lifetimes(trace: &Trace) -> Vec<(NodeId, Vec<(Interval, Version)>)> {
         to: Option<f64>,
         version_changes: Vec<(f64, Version)>,
     }
-    let born = |_| NodeLifetime { from: 0.0, to: None, version_changes: Vec::new() };
-    let mut all = trace.names.nodes.ids().map(born).collect_vec();
+    let new_lifetime = |_| NodeLifetime { from: 0.0, to: None, version_changes: Vec::new() };
+    let mut lifetimes = trace.names.nodes.ids().map(new_lifetime).collect_vec();
     for record in &trace.records {
         let at = record.at.secs_f64();
         if let Fact::MachineLaunched { node } = record.fact {
-            all[node.index()].from = at;
+            lifetimes[node.index()].from = at;
         } else if let Fact::MachineOff { node } | Fact::NodeDeleted { node } = record.fact {
-            all[node.index()].to.get_or_insert(at);
+            lifetimes[node.index()].to.get_or_insert(at);
         } else if let Fact::MachineUp { node } = record.fact {
             // The machine is running again after a reboot, so clear the end time that its shutdown recorded.
-            all[node.index()].to = None;
+            lifetimes[node.index()].to = None;
         } else if let Fact::NodeRegistered { node, version } = record.fact {
-            all[node.index()].version_changes.push((at, version));
+            lifetimes[node.index()].version_changes.push((at, version));
         }
     }
     let end = trace.end.secs_f64();
     let cut = |(index, life): (usize, NodeLifetime)| {
         let node = NodeId::from_index(index);
         let to = life.to.unwrap_or(end);
-        let mut stretches = Vec::new();
+        let mut periods = Vec::new();
         let (mut from, mut version) = (life.from, trace.versions.get(node).copied().unwrap_or_default());
         for (at, next) in life.version_changes {
             if next != version && at > from && at < to {
-                stretches.push(((from, at), version));
+                periods.push(((from, at), version));
                 from = at;
             }
             version = next;
         }
-        stretches.push(((from, to.max(from)), version));
-        (node, stretches)
+        periods.push(((from, to.max(from)), version));
+        (node, periods)
     };
-    all.into_iter().enumerate().map(cut).collect_vec()
+    lifetimes.into_iter().enumerate().map(cut).collect_vec()
 }
 
 /// For each node, when it was not Ready. That includes the time from its launch until it first became Ready.
 fn not_ready_intervals(trace: &Trace) -> Vec<Vec<Interval>> {
     let mut since: BTreeMap<NodeId, f64> = BTreeMap::new();
-    let mut stretches = vec![Vec::new(); trace.names.nodes.len()];
+    let mut intervals = vec![Vec::new(); trace.names.nodes.len()];
     for record in &trace.records {
         let at = record.at.secs_f64();
         if let Fact::MachineLaunched { node }
@@ -181,11 +181,11 @@ fn not_ready_intervals(trace: &Trace) -> Vec<Vec<Interval>> {
         } else if let Fact::NodeReadyIs { node, ready: NodeReady::True } = record.fact
             && let Some(from) = since.remove(&node)
         {
-            stretches[node.index()].push((from, at));
+            intervals[node.index()].push((from, at));
         }
     }
-    since.into_iter().for_each(|(node, from)| stretches[node.index()].push((from, trace.end.secs_f64())));
-    stretches
+    since.into_iter().for_each(|(node, from)| intervals[node.index()].push((from, trace.end.secs_f64())));
+    intervals
 }
 
 #[cfg(test)]

@@ -9,8 +9,8 @@ pub(crate) fn visible_phases<P: Copy>(phases: &[(Interval, P)]) -> Vec<(Interval
     let mut sorted = phases.to_vec();
     sorted.dyn_sort_by(|((a, _), _), ((b, _), _)| a.total_cmp(b));
     let mut shown = Vec::new();
-    for (index, &(stretch, phase)) in sorted.iter().enumerate() {
-        let mut parts = vec![stretch];
+    for (index, &(interval, phase)) in sorted.iter().enumerate() {
+        let mut parts = vec![interval];
         for &((from, to), _) in &sorted[index + 1..] {
             let left = parts.iter().map(|&(a, b)| (a, b.min(from)));
             let right = parts.iter().map(|&(a, b)| (a.max(to), b));

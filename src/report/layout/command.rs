@@ -71,20 +71,20 @@ mod tests {
 
     #[test]
     fn shell_words_are_quoted_only_when_needed() {
-        let told = shell_quoted_lines(
+        let quoted = shell_quoted_lines(
             "reproduce:",
             &to_owned_strings(&["rollproof", "run", "my plan.toml", "--set", "a.b=\"it's\""]),
         );
-        assert_eq!(told, ["reproduce: rollproof run 'my plan.toml' --set 'a.b=\"it'\\''s\"'"]);
+        assert_eq!(quoted, ["reproduce: rollproof run 'my plan.toml' --set 'a.b=\"it'\\''s\"'"]);
     }
 
     #[test]
     #[cfg(unix)]
     fn long_wrapped_words_round_trip_through_a_shell() {
         let long = format!("{}'{}", "a b".repeat(60), "$x".repeat(50));
-        let told = shell_quoted_lines("printf '%s|'", &to_owned_strings(&[&long, "", "b"])).join("\n");
-        assert!(told.lines().all(|line| columns(line) <= 80), "{told}");
-        let out = std::process::Command::new("sh").arg("-c").arg(&told).output().expect("there is a shell");
+        let quoted = shell_quoted_lines("printf '%s|'", &to_owned_strings(&[&long, "", "b"])).join("\n");
+        assert!(quoted.lines().all(|line| columns(line) <= 80), "{quoted}");
+        let out = std::process::Command::new("sh").arg("-c").arg(&quoted).output().expect("there is a shell");
         assert_eq!(String::from_utf8_lossy(&out.stdout), format!("{long}||b|"));
     }
 }

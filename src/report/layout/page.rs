@@ -49,9 +49,9 @@ pub(crate) struct Page {
 
 impl Page {
     /// Creates an empty page for a terminal with these settings.
-    pub(crate) fn new(look: impl Into<TerminalStyle>) -> Page {
-        let look = look.into();
-        Page::with_width(look.clamped_columns(), look.color)
+    pub(crate) fn new(style: impl Into<TerminalStyle>) -> Page {
+        let style = style.into();
+        Page::with_width(style.clamped_columns(), style.color)
     }
 
     /// Creates an empty page that is exactly `columns` wide.
@@ -84,10 +84,10 @@ impl Page {
         let first = parts.next().unwrap_or_default();
         let end = escaped(head).len().min(first.len());
         let (head, rest) = first.split_at(if first.is_char_boundary(end) { end } else { first.len() });
-        let ink = tone.ansi_style();
+        let color = tone.ansi_style();
         let start = self.text.len();
         if self.color {
-            self.text.push_str(&format!("{ink}{head}{ink:#}{rest}"));
+            self.text.push_str(&format!("{color}{head}{color:#}{rest}"));
         } else {
             self.text.push_str(&first);
         }

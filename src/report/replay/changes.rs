@@ -49,25 +49,26 @@ fn loss_cause_index(loss: LossCause) -> usize {
 /// etcd members are included only if `include_pods` and `include_etcd` are set.
 pub(super) fn replay_state_changes(trace: &Trace, include_pods: bool, include_etcd: bool) -> Vec<Json> {
     let mut phases = PhasesInProgress::default();
-    let mut crowd = ReadyPodCounts::new(trace);
+    let mut pod_counts = ReadyPodCounts::new(trace);
     let mut changes = Vec::new();
-    let seen = |fact: &Fact| include_etcd || !is_etcd_event(fact);
-    for (place, record) in trace.records.iter().enumerate().filter(|(_, record)| seen(&record.fact)) {
+    let is_included = |fact: &Fact| include_etcd || !is_etcd_event(fact);
+    for (index, record) in trace.records.iter().enumerate().filter(|(_, record)| is_included(&record.fact)) {
         let at = round_to_microseconds(record.at.secs_f64());
-        let told = phases.track_phase_change(at, record).or_else(|| node_state_change(at, &record.fact, trace));
+        let node_change = phases.track_phase_change(at, record).or_else(|| node_state_change(at, &record.fact, trace));
         if include_pods {
-            changes.extend(kube_proxy_or_kubelet_change(at, &record.fact, trace.behind.get(&(place as u32)).copied()));
+            changes.extend(kube_proxy_or_kubelet_change(at, &record.fact, trace.behind.get(&(index as u32)).copied()));
         }
         changes.extend(
-            told.or_else(|| control_plane_state_change(at, &record.fact))
+            node_change
+                .or_else(|| control_plane_state_change(at, &record.fact))
                 .or_else(|| traffic_state_change(at, &record.fact, include_pods)),
         );
         match include_pods {
             true => changes.extend(pod_state_change(at, &record.fact)),
-            false => crowd.observe(at, &record.fact, &mut changes),
+            false => pod_counts.observe(at, &record.fact, &mut changes),
         }
     }
-    crowd.flush(round_to_microseconds(trace.end.secs_f64()), &mut changes);
+    pod_counts.flush(round_to_microseconds(trace.end.secs_f64()), &mut changes);
     changes.extend(api_client_changes(trace));
     changes.extend(if include_etcd { raft_log_changes(trace) } else { Vec::new() });
     let moment = |change: &Json| change[0].as_f64().unwrap_or_default();
@@ -91,12 +92,14 @@ fn kube_proxy_or_kubelet_change(at: f64, fact: &Fact, missed_endpoint_changes: O
 /// Downsamples a long series by keeping only the last value in each of `MAX_SAMPLES_PER_SERIES` equal intervals of the
 /// run.
 fn downsample<T>(steps: Vec<(f64, T)>, trace: &Trace) -> Vec<(f64, T)> {
-    let every = trace.end.secs_f64() / MAX_SAMPLES_PER_SERIES;
+    let min_gap_secs = trace.end.secs_f64() / MAX_SAMPLES_PER_SERIES;
     let mut kept: Vec<(f64, T)> = Vec::new();
-    let many = steps.len() as f64 > MAX_SAMPLES_PER_SERIES;
+    let has_too_many = steps.len() as f64 > MAX_SAMPLES_PER_SERIES;
     for (at, value) in steps {
         match kept.last_mut() {
-            Some(last) if many && (at / every).floor() == (last.0 / every).floor() => *last = (at, value),
+            Some(last) if has_too_many && (at / min_gap_secs).floor() == (last.0 / min_gap_secs).floor() => {
+                *last = (at, value)
+            }
             Some(_) | None => kept.push((at, value)),
         }
     }
@@ -105,12 +108,12 @@ fn downsample<T>(steps: Vec<(f64, T)>, trace: &Trace) -> Vec<(f64, T)> {
 
 /// Changes in how many API clients of each kind are connected.
 fn api_client_changes(trace: &Trace) -> Vec<Json> {
-    let told = |kind: ApiClientSeries| {
+    let to_changes = |kind: ApiClientSeries| {
         let name = kind.name;
         let steps = downsample(kind.steps, trace).into_iter();
         steps.map(move |(at, is)| json!([round_to_microseconds(at), "clients", name, is.served, is.total]))
     };
-    api_clients::api_client_series(trace).into_iter().flat_map(told).collect_vec()
+    api_clients::api_client_series(trace).into_iter().flat_map(to_changes).collect_vec()
 }
 
 /// Changes in the Raft logs of the etcd members.
@@ -178,7 +181,7 @@ fn traffic_state_change(at: f64, fact: &Fact, include_pods: bool) -> Option<Json
 }
 
 fn pod_state_change(at: f64, fact: &Fact) -> Option<Json> {
-    let (pod, is) = match *fact {
+    let (pod, state) = match *fact {
         Fact::PodCreated { pod } => (pod, POD_STATE_PENDING),
         Fact::PodBound { pod, .. } => (pod, POD_STATE_SCHEDULED),
         Fact::PodStarted { pod } | Fact::PodRestarted { pod } => (pod, POD_STATE_STARTED),
@@ -189,16 +192,16 @@ fn pod_state_change(at: f64, fact: &Fact) -> Option<Json> {
         Fact::PodExited { pod } | Fact::PodKilled { pod } | Fact::PodSilent { pod } => (pod, POD_STATE_STOPPED),
         Fact::PodGone { pod } => (pod, POD_STATE_REMOVED),
         Fact::EndpointSet { pod, endpoint } => {
-            let is = match endpoint {
+            let state = match endpoint {
                 Endpoint::Absent => 0,
                 Endpoint::Ready => 1,
                 Endpoint::Terminating => 2,
             };
-            return Some(json!([at, "end", pod.0, is]));
+            return Some(json!([at, "end", pod.0, state]));
         }
         _ => return None,
     };
-    Some(json!([at, "pod", pod.0, is]))
+    Some(json!([at, "pod", pod.0, state]))
 }
 
 /// Tracks the upgrade phases in progress on each node or node group. The replay page shows the one that started last.
@@ -249,7 +252,7 @@ struct ReadyPodCounts<'a> {
 impl<'a> ReadyPodCounts<'a> {
     fn new(trace: &'a Trace) -> ReadyPodCounts<'a> {
         let ready = series::ready_at_start(trace);
-        let mut crowd = ReadyPodCounts {
+        let mut pod_counts = ReadyPodCounts {
             trace,
             ready_by_node: BTreeMap::new(),
             ready_by_app: BTreeMap::new(),
@@ -260,11 +263,11 @@ impl<'a> ReadyPodCounts<'a> {
             ready: vec![false; ready.len()],
         };
         for (place, ready) in ready.into_iter().enumerate() {
-            crowd.set_ready(PodId::from_index(place), ready);
+            pod_counts.set_ready(PodId::from_index(place), ready);
         }
-        crowd.changed_nodes.clear();
-        crowd.changed_apps.clear();
-        crowd
+        pod_counts.changed_nodes.clear();
+        pod_counts.changed_apps.clear();
+        pod_counts
     }
 
     fn observe(&mut self, at: f64, fact: &Fact, changes: &mut Vec<Json>) {
@@ -282,13 +285,13 @@ impl<'a> ReadyPodCounts<'a> {
     fn set_ready(&mut self, pod: PodId, ready: bool) {
         let Some(known) = self.ready.get_mut(pod.index()).filter(|known| **known != ready) else { return };
         *known = ready;
-        let by = if ready { 1 } else { -1 };
+        let delta = if ready { 1 } else { -1 };
         if let Some(Some(node)) = self.trace.hosts.get(pod) {
-            *self.ready_by_node.entry(*node).or_default() += by;
+            *self.ready_by_node.entry(*node).or_default() += delta;
             self.changed_nodes.insert(*node);
         }
         if let Some(app) = self.trace.names.app_of.get(pod) {
-            *self.ready_by_app.entry(*app).or_default() += by;
+            *self.ready_by_app.entry(*app).or_default() += delta;
             self.changed_apps.insert(*app);
         }
     }

@@ -236,15 +236,15 @@ fn to_replay_reason(reason: &crate::sim::outcome::Reason) -> VerdictReason {
 }
 
 fn replay_nodes(trace: &Trace) -> Vec<ReplayNode> {
-    let (mut launched, mut registers) = (BTreeSet::new(), BTreeSet::new());
+    let (mut launched, mut registered) = (BTreeSet::new(), BTreeSet::new());
     for record in &trace.records {
         match record.fact {
             Fact::MachineLaunched { node } => _ = launched.insert(node),
-            Fact::NodeRegistered { node, .. } => _ = registers.insert(node),
+            Fact::NodeRegistered { node, .. } => _ = registered.insert(node),
             _ => {}
         }
     }
-    let from = versions(trace).map(|(from, _)| from);
+    let oldest_version = versions(trace).map(|(oldest_version, _)| oldest_version);
     let mut ready = vec![0; trace.names.nodes.len()];
     for (place, _) in series::ready_at_start(trace).iter().enumerate().filter(|(_, ready)| **ready) {
         if let Some(Some(node)) = trace.hosts.get(crate::world::ids::PodId::from_index(place))
@@ -255,10 +255,14 @@ fn replay_nodes(trace: &Trace) -> Vec<ReplayNode> {
     }
     let node = |(node, name): (NodeId, &String)| {
         let master = trace.names.master_of.get(node).copied().flatten();
-        let at_end = trace.versions.get(node).copied();
+        let final_version = trace.versions.get(node).copied();
         // Choose the node's version at the start of the run. A node that registers without having been launched was
         // upgraded in place, so it started at the oldest version. Any other node keeps one version.
-        let version = if registers.contains(&node) && !launched.contains(&node) { from.or(at_end) } else { at_end };
+        let version = if registered.contains(&node) && !launched.contains(&node) {
+            oldest_version.or(final_version)
+        } else {
+            final_version
+        };
         ReplayNode {
             name: escape_control_chars(name),
             pool: if master.is_some() { String::new() } else { escape_control_chars(pool_name_from_node_label(name)) },

@@ -115,17 +115,17 @@ pub(super) struct EventList {
 
 /// Builds the event list of a run. `include_pods` includes the events of individual pods.
 pub(super) fn event_list(trace: &Trace, include_pods: bool, include_etcd: bool) -> EventList {
-    let words = |record: &Record| match include_etcd || !is_etcd_event(&record.fact) {
+    let describe = |record: &Record| match include_etcd || !is_etcd_event(&record.fact) {
         true => tell::fact(&record.fact, &trace.names),
         false => String::new(),
     };
     // Note only whether each trace record has a description, without keeping the text. A trace can have millions of
     // records, and only a few thousand are listed.
-    let has_description = trace.records.iter().map(|record| !words(record).is_empty()).collect_vec();
+    let has_description = trace.records.iter().map(|record| !describe(record).is_empty()).collect_vec();
     let chained = causal_chains(trace);
     let wanted = select_records_to_list(trace, &has_description, include_pods, &chained);
-    let places = wanted.iter().enumerate().map(|(place, record)| (*record, place)).collect_map();
-    let nearest = nearest_listed_index_by_event(trace, &places);
+    let list_index_by_record = wanted.iter().enumerate().map(|(place, record)| (*record, place)).collect_map();
+    let nearest = nearest_listed_index_by_event(trace, &list_index_by_record);
     let event = |record: &usize| {
         let of = &trace.records[*record];
         let cause = match cause_index_in_event_list(of.event, &nearest, trace) {
@@ -135,7 +135,7 @@ pub(super) fn event_list(trace: &Trace, include_pods: bool, include_etcd: bool) 
         json!([
             round_to_microseconds(of.at.secs_f64()),
             ReplayEventCategory::from_trace_event(&of.fact).name(),
-            escaped(&words(of)),
+            escaped(&describe(of)),
             cause
         ])
     };
@@ -145,8 +145,8 @@ pub(super) fn event_list(trace: &Trace, include_pods: bool, include_etcd: bool) 
         causal_chains: chained
             .into_iter()
             .filter_map(|(record, chain)| {
-                let chain = chain.iter().filter_map(|record| places.get(record).copied()).collect_vec();
-                Some((*places.get(&record)?, chain))
+                let chain = chain.iter().filter_map(|record| list_index_by_record.get(record).copied()).collect_vec();
+                Some((*list_index_by_record.get(&record)?, chain))
             })
             .collect_map(),
         omitted_count: described - wanted.len(),
@@ -156,11 +156,11 @@ pub(super) fn event_list(trace: &Trace, include_pods: bool, include_etcd: bool) 
 /// Maps the index of a trace record to the indices of the records that caused it. Covers the first `MAX_CAUSAL_CHAINS`
 /// records that report lost requests or a risk of losing them.
 fn causal_chains(trace: &Trace) -> BTreeMap<usize, Vec<usize>> {
-    let of_users = |(_, record): &(usize, &crate::observe::trace::Record)| {
+    let affects_requests = |(_, record): &(usize, &crate::observe::trace::Record)| {
         matches!(record.fact, Fact::RequestsLost { .. } | Fact::Exposed { .. } | Fact::ExposureBegan { .. })
     };
-    let all = trace.records.iter().enumerate().filter(of_users).take(MAX_CAUSAL_CHAINS);
-    all.map(|(place, _)| (place, tell::causal_chain_indices(trace, place))).collect_map()
+    let all = trace.records.iter().enumerate().filter(affects_requests).take(MAX_CAUSAL_CHAINS);
+    all.map(|(index, _)| (index, tell::causal_chain_indices(trace, index))).collect_map()
 }
 
 /// Selects the trace records to show in the replay page's event list, and returns their indices.
@@ -173,26 +173,26 @@ fn select_records_to_list(
     let mut wanted = causal_chains.values().flatten().copied().collect_set();
     wanted.retain(|record| has_description[*record]);
     let mut by_kind: BTreeMap<ReplayEventCategory, Vec<usize>> = BTreeMap::new();
-    for (place, record) in trace.records.iter().enumerate().filter(|(place, _)| has_description[*place]) {
+    for (index, record) in trace.records.iter().enumerate().filter(|(index, _)| has_description[*index]) {
         // A cluster too large to show individual pods also omits API client connections, which would crowd out other
         // events.
         if !include_pods && matches!(record.fact, Fact::ClientServed { .. }) {
             continue;
         }
-        by_kind.entry(ReplayEventCategory::from_trace_event(&record.fact)).or_default().push(place);
+        by_kind.entry(ReplayEventCategory::from_trace_event(&record.fact)).or_default().push(index);
     }
     for (kind, records) in by_kind {
-        let single = matches!(kind, ReplayEventCategory::Pod | ReplayEventCategory::RoutingRules);
+        let is_per_pod = matches!(kind, ReplayEventCategory::Pod | ReplayEventCategory::RoutingRules);
         // Compute how many more events this category may add. Upgrade steps get only half of the free entries, so that
         // some remain for node events.
-        let room = MAX_REPLAY_PAGE_EVENTS.saturating_sub(wanted.len())
+        let free_entries = MAX_REPLAY_PAGE_EVENTS.saturating_sub(wanted.len())
             / if kind == ReplayEventCategory::UpgradeOrRollout { 2 } else { 1 };
-        if include_pods || !single {
-            let stride = records.len().div_ceil(room.max(1)).max(1) as u32;
-            let near = |place: &usize| {
-                node_of_trace_event(&trace.records[*place].fact).is_none_or(|node| node.0.is_multiple_of(stride))
+        if include_pods || !is_per_pod {
+            let stride = records.len().div_ceil(free_entries.max(1)).max(1) as u32;
+            let near = |index: &usize| {
+                node_of_trace_event(&trace.records[*index].fact).is_none_or(|node| node.0.is_multiple_of(stride))
             };
-            wanted.extend(records.into_iter().filter(near).take(room));
+            wanted.extend(records.into_iter().filter(near).take(free_entries));
         }
     }
     wanted
@@ -221,13 +221,16 @@ const NO_CAUSE_EVENT_INDEX: u32 = u32::MAX;
 /// its nearest listed cause.
 fn nearest_listed_index_by_event(trace: &Trace, list_index_by_record: &BTreeMap<usize, usize>) -> Vec<u32> {
     // If one simulator event produced several listed trace records, this map keeps the list index of the last.
-    let own = list_index_by_record.iter().map(|(record, place)| (trace.records[*record].event, *place)).collect_map();
+    let list_index_by_event = list_index_by_record
+        .iter()
+        .map(|(record, list_index)| (trace.records[*record].event, *list_index))
+        .collect_map();
     let mut nearest = vec![NO_CAUSE_EVENT_INDEX; trace.parents.len()];
-    let mut own = own.into_iter().peekable();
+    let mut list_index_by_event = list_index_by_event.into_iter().peekable();
     // Visit the simulator events in order of their ids. An event's cause has a lower id, so it is already resolved.
     for event in 0..nearest.len() {
-        nearest[event] = match own.next_if(|(listed, _)| *listed == event as u64) {
-            Some((_, place)) => place as u32,
+        nearest[event] = match list_index_by_event.next_if(|(listed, _)| *listed == event as u64) {
+            Some((_, list_index)) => list_index as u32,
             None => cause_index_in_event_list(event as u64, &nearest, trace),
         };
     }

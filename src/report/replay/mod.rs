@@ -20,13 +20,13 @@ const REPLAY_PAGE_JAVASCRIPT: &str = concat!(include_str!("page.js"), include_st
 /// Renders the replay page. `command` reproduces the run. Returns `None` only because of a bug, since no I/O is
 /// involved.
 pub fn render(outcome: &Outcome, trace: &Trace, command: &str) -> Option<String> {
-    let story = data::replay_data(outcome, trace, command);
-    let picture = timeline::svg(outcome, trace).ok()?;
+    let replay_data = data::replay_data(outcome, trace, command);
+    let timeline_svg = timeline::svg(outcome, trace).ok()?;
     let parts = [
-        ("title", escape_html(&story.head.title)),
+        ("title", escape_html(&replay_data.head.title)),
         ("style", REPLAY_PAGE_CSS.to_owned()),
-        ("picture", picture),
-        ("data", escape_embedded_json(&serde_json::to_string(&story).ok()?)),
+        ("picture", timeline_svg),
+        ("data", escape_embedded_json(&serde_json::to_string(&replay_data).ok()?)),
         ("script", REPLAY_PAGE_JAVASCRIPT.to_owned()),
     ];
     Some(fill_template(REPLAY_PAGE_HTML_TEMPLATE, &parts))

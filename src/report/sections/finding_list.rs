@@ -34,11 +34,11 @@ pub(crate) fn affected_workload_count_text(outcome: &Outcome) -> Option<String> 
         worst.extend(finding.workload.as_deref().map(|workload| (workload, finding.severity)));
     }
     worst.first_key_value()?;
-    let of = |severities: &[Severity]| worst.values().filter(|severity| severities.contains(severity)).count();
+    let count_with = |severities: &[Severity]| worst.values().filter(|severity| severities.contains(severity)).count();
     let parts = [
-        (of(&[Severity::Blocks]), "blocks the upgrade", "block the upgrade"),
-        (of(&[Severity::Outage, Severity::Errors]), "loses traffic", "lose traffic"),
-        (of(&[Severity::Violation]), "has its PDB violated", "have their PDBs violated"),
+        (count_with(&[Severity::Blocks]), "blocks the upgrade", "block the upgrade"),
+        (count_with(&[Severity::Outage, Severity::Errors]), "loses traffic", "lose traffic"),
+        (count_with(&[Severity::Violation]), "has its PDB violated", "have their PDBs violated"),
         (outcome.safe_workloads.len(), "is safe", "are safe"),
     ];
     let part = |(index, (number, one, many)): (usize, (usize, &str, &str))| {
@@ -51,13 +51,13 @@ pub(crate) fn affected_workload_count_text(outcome: &Outcome) -> Option<String> 
 /// Prints the findings, which must be sorted worst first.
 pub(crate) fn print_findings_section(page: &mut Page, findings: &[&Finding], listing: FindingListOptions) {
     let mut groups: Vec<Vec<&Finding>> = Vec::new();
-    let mut places = BTreeMap::new();
+    let mut group_index_by_key = BTreeMap::new();
     for (index, finding) in findings.iter().enumerate() {
         let is_separate = findings.len() <= MAX_FINDINGS_WITHOUT_GROUPING || finding.workload.is_none();
         let key = (is_separate.then_some(index), finding.accepted, finding.severity, finding.cause, &finding.fix);
-        let place = *places.entry(key).or_insert(groups.len());
-        groups.resize_with(groups.len().max(place + 1), Vec::new);
-        groups[place].push(finding);
+        let group_index = *group_index_by_key.entry(key).or_insert(groups.len());
+        groups.resize_with(groups.len().max(group_index + 1), Vec::new);
+        groups[group_index].push(finding);
     }
     let shown = if listing.lists_all || findings.len() <= MAX_FINDINGS_LISTED_IN_FULL {
         usize::MAX

@@ -90,13 +90,13 @@ impl PhaseBar<'_> {
     fn dominant_phase_letter(&self, start: f64, step: f64) -> char {
         let mut best = ('·', 0.0);
         for &(phase, from, to) in &self.phases {
-            let shared = to.min(start + step) - from.max(start);
+            let overlap = to.min(start + step) - from.max(start);
             // A phase of zero duration in this time slice counts as a tiny overlap, so that it is shown if no other
             // phase is.
-            let instant = from == to && (start..start + step).contains(&from);
-            let shared = if instant { step * 1e-6 } else { shared };
-            if shared > best.1 {
-                best = (phase_letter(phase), shared);
+            let is_instant_in_slice = from == to && (start..start + step).contains(&from);
+            let overlap = if is_instant_in_slice { step * 1e-6 } else { overlap };
+            if overlap > best.1 {
+                best = (phase_letter(phase), overlap);
             }
         }
         best.0
@@ -111,22 +111,22 @@ pub(crate) fn phase_letter(phase: &str) -> char {
 /// Groups the steps into one bar for each node or node group, in the order of their first step.
 pub(crate) fn phase_bars(steps: &[Step], end: f64) -> Vec<PhaseBar<'_>> {
     let mut index: std::collections::BTreeMap<&str, usize> = std::collections::BTreeMap::new();
-    let mut units: Vec<PhaseBar<'_>> = Vec::new();
+    let mut bars: Vec<PhaseBar<'_>> = Vec::new();
     for step in steps {
-        let place = *index.entry(&step.unit).or_insert_with(|| {
-            units.push(PhaseBar { node_or_group: &step.unit, phases: Vec::new(), is_unfinished: false });
-            units.len() - 1
+        let bar_index = *index.entry(&step.unit).or_insert_with(|| {
+            bars.push(PhaseBar { node_or_group: &step.unit, phases: Vec::new(), is_unfinished: false });
+            bars.len() - 1
         });
-        units[place].phases.push((&step.phase, step.start_s, step.end_s.unwrap_or(end)));
-        units[place].is_unfinished |= step.end_s.is_none();
+        bars[bar_index].phases.push((&step.phase, step.start_s, step.end_s.unwrap_or(end)));
+        bars[bar_index].is_unfinished |= step.end_s.is_none();
     }
-    for unit in &mut units {
-        let phases = unit.phases.iter().map(|&(phase, from, to)| ((from, to), phase)).collect_vec();
-        unit.phases = visible_phases(&phases).into_iter().map(|((from, to), phase)| (phase, from, to)).collect_vec();
+    for bar in &mut bars {
+        let phases = bar.phases.iter().map(|&(phase, from, to)| ((from, to), phase)).collect_vec();
+        bar.phases = visible_phases(&phases).into_iter().map(|((from, to), phase)| (phase, from, to)).collect_vec();
     }
     // Omit the bars of finished steps that took no time, such as a node pool's health check that passed immediately.
-    units.retain(|unit| unit.is_unfinished || unit.end() > unit.start());
-    units
+    bars.retain(|bar| bar.is_unfinished || bar.end() > bar.start());
+    bars
 }
 
 #[cfg(test)]
@@ -144,11 +144,11 @@ mod tests {
             test_step("n1", "booting", 20.0, Some(46.0)),
             test_step("n2", "draining", 40.0, None),
         ];
-        let units = phase_bars(&steps, 46.0);
-        assert_eq!(units.len(), 2);
-        assert_eq!(units[0].format_bar(0.0, 46.0, 46), format!("{}{}", "d".repeat(20), "b".repeat(26)));
-        assert_eq!(units[1].format_bar(0.0, 46.0, 46), format!("{}{}", "·".repeat(40), "d".repeat(6)));
-        assert!(units[1].is_unfinished && !units[0].is_unfinished);
+        let bars = phase_bars(&steps, 46.0);
+        assert_eq!(bars.len(), 2);
+        assert_eq!(bars[0].format_bar(0.0, 46.0, 46), format!("{}{}", "d".repeat(20), "b".repeat(26)));
+        assert_eq!(bars[1].format_bar(0.0, 46.0, 46), format!("{}{}", "·".repeat(40), "d".repeat(6)));
+        assert!(bars[1].is_unfinished && !bars[0].is_unfinished);
     }
 
     #[test]

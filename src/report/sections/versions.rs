@@ -27,17 +27,17 @@ struct NodeRegistrations {
 type RegistrationsByGroup = BTreeMap<String, BTreeMap<Version, NodeRegistrations>>;
 
 fn registrations_by_group(trace: &Trace) -> RegistrationsByGroup {
-    let mut walks = RegistrationsByGroup::new();
+    let mut by_group = RegistrationsByGroup::new();
     for record in &trace.records {
         let Fact::NodeRegistered { node, version } = record.fact else { continue };
         let Some(group) = node_group_name(trace, node) else { continue };
         let at = record.at.secs_f64();
         let new = NodeRegistrations { first_at_secs: at, last_at_secs: at, nodes: BTreeSet::new() };
-        let arrivals = walks.entry(group.to_owned()).or_default().entry(version).or_insert(new);
+        let arrivals = by_group.entry(group.to_owned()).or_default().entry(version).or_insert(new);
         arrivals.last_at_secs = at;
         arrivals.nodes.insert(node);
     }
-    walks
+    by_group
 }
 
 /// The name of a node's pool, or [`CONTROL_PLANE_LABEL`] for a control-plane node.
@@ -87,26 +87,28 @@ pub(crate) fn pool_name_from_node_label(label: &str) -> &str {
 
 /// Prints the VERSIONS section, unless all nodes ran the same version throughout.
 pub(crate) fn print_versions_section(page: &mut Page, trace: &Trace) {
-    let Some((from, to)) = versions(trace).filter(|(from, to)| from != to) else { return };
-    let (walks, at_end) = (registrations_by_group(trace), final_versions(trace, from));
-    page.heading("VERSIONS", &format!("upgrading from {from}"));
-    let masters_first = walks
+    let Some((start_version, to)) = versions(trace).filter(|(start_version, to)| start_version != to) else { return };
+    let (by_group, at_end) = (registrations_by_group(trace), final_versions(trace, start_version));
+    page.heading("VERSIONS", &format!("upgrading from {start_version}"));
+    let masters_first = by_group
         .iter()
         .filter(|(name, _)| *name == CONTROL_PLANE_LABEL)
-        .chain(walks.iter().filter(|(name, _)| *name != CONTROL_PLANE_LABEL));
+        .chain(by_group.iter().filter(|(name, _)| *name != CONTROL_PLANE_LABEL));
     for (name, arrivals) in masters_first.take(MAX_LISTED_NODE_GROUPS) {
-        let told = |(version, arrivals): (&Version, &NodeRegistrations)| {
+        let describe_version = |(version, arrivals): (&Version, &NodeRegistrations)| {
             let older = at_end.iter().filter(|(node, own)| **own < *version && !arrivals.nodes.contains(*node));
             let behind = older.filter(|(node, _)| node_group_name(trace, **node) == Some(name.as_str())).count();
             version_progress_text(*version, arrivals, behind)
         };
         // Describe only the versions newer than the starting version, because a node that rejoins at the old version
         // was not upgraded.
-        let steps = arrivals.iter().filter(|(version, _)| **version > from).map(told).collect_vec();
-        let steps = if steps.is_empty() { format!("no node reached {to}") } else { steps.join("; ") };
-        page.paragraph(&format!("  {}  ", padded(name, 14)), &steps);
+        let descriptions =
+            arrivals.iter().filter(|(version, _)| **version > start_version).map(describe_version).collect_vec();
+        let descriptions =
+            if descriptions.is_empty() { format!("no node reached {to}") } else { descriptions.join("; ") };
+        page.paragraph(&format!("  {}  ", padded(name, 14)), &descriptions);
     }
-    page.append_omitted_count("  ", walks.len().saturating_sub(MAX_LISTED_NODE_GROUPS), " node pools");
+    page.append_omitted_count("  ", by_group.len().saturating_sub(MAX_LISTED_NODE_GROUPS), " node pools");
 }
 
 #[cfg(test)]

@@ -209,13 +209,13 @@ fn cheaper_variant_note(comparison: &Comparison, first: &VariantResult) -> Optio
 /// Returns a note that names the best-ranked safe scenario in a comparison that keeps a higher etcd failure tolerance
 /// than the top-ranked scenario, `first`.
 fn higher_etcd_tolerance_note(comparison: &Comparison, first: &VariantResult) -> Option<String> {
-    let own = first.quorum_margin?;
+    let top_tolerance = first.quorum_margin?;
     let is_safe =
         |row: &&VariantResult| row.passes_on_every_seed() && row.seeds_with_completed_upgrade() == comparison.seeds;
-    let row = comparison.rows.iter().filter(is_safe).find(|row| row.quorum_margin > Some(own))?;
+    let row = comparison.rows.iter().filter(is_safe).find(|row| row.quorum_margin > Some(top_tolerance))?;
     Some(format!(
-        "{} keeps a higher etcd failure tolerance ({} instead of {own}). The ranking does not credit that, because it \
-         covers only the scenario's own faults; --faults 1 does.",
+        "{} keeps a higher etcd failure tolerance ({} instead of {top_tolerance}). The ranking does not credit \
+         that, because it covers only the scenario's own faults; --faults 1 does.",
         row.label, row.quorum_margin?
     ))
 }

@@ -12,13 +12,13 @@ use crate::report::safe::{columns, padded};
 const STUDENT_NAME_WIDTH_COLUMNS: usize = 16;
 
 /// Renders the progress in all lab folders.
-pub fn page(class: &[LabProgress], look: impl Into<TerminalStyle>) -> String {
-    lab_progress_overview(&class.iter().map(StudentProgressRow::from).collect_vec(), look.into())
+pub fn page(class: &[LabProgress], style: impl Into<TerminalStyle>) -> String {
+    lab_progress_overview(&class.iter().map(StudentProgressRow::from).collect_vec(), style.into())
 }
 
 /// Renders every student's lab progress, followed by the problems that kept some labs from being graded.
-pub(crate) fn lab_progress_overview(rows: &[StudentProgressRow], look: TerminalStyle) -> String {
-    let mut page = Page::new(look);
+pub(crate) fn lab_progress_overview(rows: &[StudentProgressRow], style: TerminalStyle) -> String {
+    let mut page = Page::new(style);
     if rows.iter().any(|row| row.progress.folder.contains('/')) {
         print_progress_per_student(rows, &mut page);
     } else if rows.iter().any(|row| row.name.is_some()) {
@@ -71,15 +71,15 @@ fn print_progress_per_student(rows: &[StudentProgressRow], page: &mut Page) {
     let headings: String = labs.iter().map(|lab| format!("{:>3}", lab.heading)).collect();
     let header = format!("{}{headings}  passed", padded("student", STUDENT_NAME_WIDTH_COLUMNS));
     page.styled_line(Tone::Heading, &header, "");
-    for (student, own) in students {
+    for (student, student_rows) in students {
         // Find the student's best result for a lab, because a student may have several directories for the same lab.
-        let best = |lab: &LabColumn<'_>| {
-            let attempts = own
+        let best_result = |lab: &LabColumn<'_>| {
+            let attempts = student_rows
                 .iter()
                 .filter(|row| row.progress.lab == lab.lab_number && row.name.as_deref() == Some(lab.lab_name));
             attempts.map(|row| row.progress.state).min()
         };
-        let states = labs.iter().map(best).collect_vec();
+        let states = labs.iter().map(best_result).collect_vec();
         let signs: String = states.iter().map(|state| format!("{:>3}", state.map_or(" ", lab_state_symbol))).collect();
         let passed = states.iter().filter(|state| **state == Some(LabState::Passed)).count();
         let fits = columns(student) <= STUDENT_NAME_WIDTH_COLUMNS;

@@ -13,43 +13,43 @@ use crate::sim::outcome::Verdict;
 const SPACES_BETWEEN_COLUMNS: usize = 2;
 
 /// Renders the report of a comparison in lines of at most 80 columns.
-pub fn render(found: &Comparison, color: bool) -> String {
-    within(found, DEFAULT_COLUMNS, color)
+pub fn render(comparison: &Comparison, color: bool) -> String {
+    within(comparison, DEFAULT_COLUMNS, color)
 }
 
 /// Renders the report of a comparison for a terminal that is `columns` wide. Pass 0 if the width is unknown.
-pub fn within(found: &Comparison, columns: usize, color: bool) -> String {
+pub fn within(comparison: &Comparison, columns: usize, color: bool) -> String {
     let columns =
         if columns == 0 { DEFAULT_COLUMNS } else { columns.max(TerminalStyle { color, columns }.clamped_columns()) };
     let mut page = Page::with_width(columns, color);
-    print_recommendation(&mut page, found);
+    print_recommendation(&mut page, comparison);
     let tables = [
-        content::ranking_metrics_table(found),
-        content::risks_table(found),
-        content::costs_table(found),
-        content::safety_margins_table(found),
-        content::same_seed_comparison_table(found),
+        content::ranking_metrics_table(comparison),
+        content::risks_table(comparison),
+        content::costs_table(comparison),
+        content::safety_margins_table(comparison),
+        content::same_seed_comparison_table(comparison),
     ];
-    let figures = tables.iter().map(|table| column_widths(table).iter().sum::<usize>()).max().unwrap_or_default();
-    let mut names = found.rows.iter().map(|row| safe::escaped(&row.label).into_owned()).collect_vec();
+    let metrics_width = tables.iter().map(|table| column_widths(table).iter().sum::<usize>()).max().unwrap_or_default();
+    let mut names = comparison.rows.iter().map(|row| safe::escaped(&row.label).into_owned()).collect_vec();
     // If a scenario's name is too long to fit beside the metrics, list the names separately and label the table rows
     // `#1`, `#2` and so on, instead of truncating.
-    if names.iter().any(|name| SPACES_BETWEEN_COLUMNS + safe::columns(name) + figures > columns) {
+    if names.iter().any(|name| SPACES_BETWEEN_COLUMNS + safe::columns(name) + metrics_width > columns) {
         names = (1..=names.len()).map(|rank| format!("#{rank}")).collect_vec();
-        print_ranking(&mut page, found, &names);
+        print_ranking(&mut page, comparison, &names);
     }
     for table in tables.iter().filter(|table| !table.columns.is_empty()) {
         print_table(&mut page, table, &names);
     }
     page.heading("WHY", "");
-    for row in &found.rows {
+    for row in &comparison.rows {
         page.styled_line(Tone::Heading, &format!("  {}", row.name), "");
-        for line in content::variant_detail_lines(row, found.seeds) {
+        for line in content::variant_detail_lines(row, comparison.seeds) {
             page.paragraph(if line.starts_with(' ') { "      " } else { "    " }, &line);
         }
     }
-    print_assumptions(&mut page, found);
-    page.reproduce_command("reproduce:", &found.command);
+    print_assumptions(&mut page, comparison);
+    page.reproduce_command("reproduce:", &comparison.command);
     page.finish()
 }
 

@@ -20,12 +20,12 @@ const MEASURED_VALUES_COLUMN_WIDTH: usize = 14;
 const MEDIAN_COLUMN_WIDTH: usize = 6;
 const SIM_RANGE_COLUMN_WIDTH: usize = 15;
 
-/// Renders the comparison with measured clusters at the width that `look` gives. Every line ends with a newline.
-pub fn render(fidelity: &FidelityReport, look: impl Into<TerminalStyle>) -> String {
-    let mut page = Page::new(look);
+/// Renders the comparison with measured clusters at the width that `style` gives. Every line ends with a newline.
+pub fn render(fidelity: &FidelityReport, style: impl Into<TerminalStyle>) -> String {
+    let mut page = Page::new(style);
     print_verdict(&mut page, fidelity);
-    for family in &fidelity.families {
-        print_experiment_metrics(&mut page, family);
+    for experiment in &fidelity.families {
+        print_experiment_metrics(&mut page, experiment);
     }
     print_published_case_checks(&mut page, &fidelity.public_cases);
     print_interval_coverage(&mut page, &fidelity.coverage);
@@ -46,23 +46,23 @@ fn print_verdict(page: &mut Page, fidelity: &FidelityReport) {
         page.styled_line(Tone::Warning, "? UNDECIDED: ", "no measurements could be compared with the simulation");
     } else {
         let metrics = counted(rows.judged, "metric");
-        let told = match rows.off + rows.too_wide {
+        let summary = match rows.off + rows.too_wide {
             0 => format!("each of the {metrics} compared fits, but the simulated spread does not"),
             failing => format!("the simulation differs from the measurements for {failing} of {metrics} compared"),
         };
-        page.styled_line(Tone::Failure, "✗ DOES NOT FIT: ", &told);
+        page.styled_line(Tone::Failure, "✗ DOES NOT FIT: ", &summary);
     }
     if let Some(first) = &fidelity.first {
         page.paragraph("  first mismatch: ", first);
     }
-    let settings: usize = fidelity.families.iter().map(|family| family.settings.len()).sum();
+    let settings: usize = fidelity.families.iter().map(|experiment| experiment.settings.len()).sum();
     let (settings, seeds) = (counted(settings as u64, "configuration"), counted(fidelity.seeds, "seed"));
     page.paragraph("  ", &format!("{settings}, {seeds} each, model version {}", fidelity.model_version));
 }
 
-fn print_experiment_metrics(page: &mut Page, family: &ExperimentResult) {
-    page.heading(&family.name.to_uppercase(), family.about);
-    for setting in &family.settings {
+fn print_experiment_metrics(page: &mut Page, experiment: &ExperimentResult) {
+    page.heading(&experiment.name.to_uppercase(), experiment.about);
+    for setting in &experiment.settings {
         print_metrics_table(page, setting);
     }
 }
@@ -142,9 +142,9 @@ fn format_measured_values(row: &MetricResult) -> String {
     }
     // Sort `None` (the measured event never occurred) as infinity, as the comparison with the simulation does.
     values.dyn_sort_by(|one, other| one.unwrap_or(f64::INFINITY).total_cmp(&other.unwrap_or(f64::INFINITY)));
-    let each = values.iter().map(|value| format_metric_value(*value, row.unit)).collect_vec();
-    let list = each.join(" ");
-    match (each.first(), each.last()) {
+    let formatted = values.iter().map(|value| format_metric_value(*value, row.unit)).collect_vec();
+    let list = formatted.join(" ");
+    match (formatted.first(), formatted.last()) {
         (Some(_), Some(_)) if columns(&list) <= MEASURED_VALUES_COLUMN_WIDTH => list,
         (Some(first), Some(last)) if first == last => format!("all {first}"),
         (Some(first), Some(last)) => format_range(first, last, MEASURED_VALUES_COLUMN_WIDTH),
@@ -216,8 +216,8 @@ fn print_interval_coverage(page: &mut Page, tests: &[Coverage]) {
         return;
     }
     let failing = tests.iter().filter(|test| !test.fits).count();
-    let sum = if failing == 0 { "fits" } else { "does not fit" };
-    page.heading("COVERAGE", sum);
+    let summary = if failing == 0 { "fits" } else { "does not fit" };
+    page.heading("COVERAGE", summary);
     page.paragraph(
         "  ",
         "Counts the measured values (one per repetition) inside each simulated central interval. \"near\" also \
@@ -244,9 +244,9 @@ fn print_interval_coverage(page: &mut Page, tests: &[Coverage]) {
 
 /// Prints how well the metrics fit for each measured Kubernetes version, if there are several.
 fn print_fit_by_k8s_version(page: &mut Page, families: &[ExperimentResult]) {
-    let mut found = BTreeMap::<&str, (Totals, [usize; 2])>::new();
-    for setting in families.iter().flat_map(|family| &family.settings) {
-        let (totals, values) = found.entry(setting.version()).or_default();
+    let mut by_version = BTreeMap::<&str, (Totals, [usize; 2])>::new();
+    for setting in families.iter().flat_map(|experiment| &experiment.settings) {
+        let (totals, values) = by_version.entry(setting.version()).or_default();
         for row in &setting.rows {
             totals.add(row.verdict);
             let range = row.low.zip(row.high);
@@ -257,30 +257,30 @@ fn print_fit_by_k8s_version(page: &mut Page, families: &[ExperimentResult]) {
             }
         }
     }
-    if found.len() < 2 {
+    if by_version.len() < 2 {
         return;
     }
     page.heading("CLUSTERS", "");
-    for (version, (rows, [inside, all])) in found {
+    for (version, (rows, [inside, all])) in by_version {
         let (fit, judged) = (rows.fit, counted(rows.judged, "metric"));
-        let told = format!(
+        let line = format!(
             "{fit} of {judged} fit; {inside} of {all} measured values are between the simulated 5th and 95th \
              percentiles"
         );
-        page.paragraph(&format!("  {version}: "), &told);
+        page.paragraph(&format!("  {version}: "), &line);
     }
 }
 
 fn print_metric_fit_totals(page: &mut Page, fidelity: &FidelityReport) {
     let rows = &fidelity.rows;
-    let sum = format!(
+    let summary = format!(
         "{} compared: {} fit, {} differ (OFF), {} with too wide a simulated range (WIDE)",
         counted(rows.judged, "metric"),
         rows.fit,
         rows.off,
         rows.too_wide
     );
-    page.heading("TOTAL", &sum);
+    page.heading("TOTAL", &summary);
     if rows.not_judged + rows.fitted > 0 {
         let (not_judged, fitted) = (rows.not_judged, rows.fitted);
         let note = format!("not compared: {not_judged} measured on a busy host, {fitted} used to calibrate the model");

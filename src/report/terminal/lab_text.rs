@@ -17,8 +17,8 @@ use crate::report::layout::page::{Page, Tone};
 const MAX_LISTED_CHANGED_KEYS: usize = 10;
 
 /// Lists all training labs for a terminal.
-pub fn list(look: impl Into<TerminalStyle>) -> String {
-    let mut page = Page::new(look);
+pub fn list(style: impl Into<TerminalStyle>) -> String {
+    let mut page = Page::new(style);
     page.styled_line(Tone::Heading, &format!("      {:<48} {:<15} minutes", "lab", "chapter 18"), "");
     for lab in builtin::all_labs() {
         page.line(&format!("{:>4}  {:<48} {:<15} {:>7}", lab.id(), lab.title, lab.chapter, lab.estimated_minutes));
@@ -29,16 +29,16 @@ pub fn list(look: impl Into<TerminalStyle>) -> String {
 }
 
 /// The instructions for a lab that was started in `folder`, where `file` is the one to edit.
-pub fn begin((number, lab): (usize, &Lab), folder: &str, file: &str, look: impl Into<TerminalStyle>) -> String {
-    let look = look.into();
-    let mut page = Page::new(look);
+pub fn begin((number, lab): (usize, &Lab), folder: &str, file: &str, style: impl Into<TerminalStyle>) -> String {
+    let style = style.into();
+    let mut page = Page::new(style);
     page.paragraph("", &format!("Edit {folder}/{file}."));
-    render_lab_instructions(&lab.to_numbered_definition(number), look) + &page.finish()
+    render_lab_instructions(&lab.to_numbered_definition(number), style) + &page.finish()
 }
 
 /// The lab's README, followed by an empty line.
-pub(crate) fn render_lab_instructions(lab: &LabDefinition, look: TerminalStyle) -> String {
-    let mut page = Page::new(look);
+pub(crate) fn render_lab_instructions(lab: &LabDefinition, style: TerminalStyle) -> String {
+    let mut page = Page::new(style);
     for line in render_lab_readme(lab).lines() {
         match line.strip_prefix("# ").or_else(|| line.strip_prefix("## ")) {
             Some(heading) => page.styled_line(Tone::Heading, heading, ""),
@@ -50,8 +50,8 @@ pub(crate) fn render_lab_instructions(lab: &LabDefinition, look: TerminalStyle) 
 }
 
 /// Renders a hint for a training lab, with its number and the total number of hints.
-pub fn hint((number, of): (usize, usize), hint: &str, look: impl Into<TerminalStyle>) -> String {
-    let mut page = Page::new(look);
+pub fn hint((number, of): (usize, usize), hint: &str, style: impl Into<TerminalStyle>) -> String {
+    let mut page = Page::new(style);
     let mut lines = hint.lines();
     page.paragraph("", &format!("Hint {number} of {of}: {}", lines.next().unwrap_or_default()));
     lines.for_each(|line| page.line(line));
@@ -77,14 +77,14 @@ pub fn checked(
     (number, lab): (usize, &Lab),
     checked: &LabCheck,
     folder: &str,
-    look: impl Into<TerminalStyle>,
+    style: impl Into<TerminalStyle>,
 ) -> String {
-    render_lab_grade(&lab.to_numbered_definition(number), &checked.into(), Path::new(folder), look.into())
+    render_lab_grade(&lab.to_numbered_definition(number), &checked.into(), Path::new(folder), style.into())
 }
 
 /// The result of `lab check` for the student's directory `dir`.
-pub(crate) fn render_lab_grade(lab: &LabDefinition, grade: &LabGrade, dir: &Path, look: TerminalStyle) -> String {
-    let mut page = Page::new(look);
+pub(crate) fn render_lab_grade(lab: &LabDefinition, grade: &LabGrade, dir: &Path, style: TerminalStyle) -> String {
+    let mut page = Page::new(style);
     let failed = format!("✗ lab {}: ", lab.id());
     match grade {
         LabGrade::Passed => print_passed_lab(lab, dir, &mut page),
@@ -134,8 +134,8 @@ fn print_passed_lab(lab: &LabDefinition, dir: &Path, page: &mut Page) {
         (None, None) => return,
     };
     let new = format!("lab-{name}");
-    let beside = if dir.file_name().is_some() { dir.with_file_name(new) } else { Path::new("..").join(new) };
-    let words = ["rollproof", "lab", "start", &argument, &beside.to_string_lossy()].map(str::to_owned);
+    let sibling_dir = if dir.file_name().is_some() { dir.with_file_name(new) } else { Path::new("..").join(new) };
+    let words = ["rollproof", "lab", "start", &argument, &sibling_dir.to_string_lossy()].map(str::to_owned);
     page.blank_line();
     page.line(&format!("Next is lab {name}{title}"));
     page.line(&format!("    {}", shell_quoted_line(&words)));
@@ -143,13 +143,13 @@ fn print_passed_lab(lab: &LabDefinition, dir: &Path, page: &mut Page) {
 
 /// Renders the reference solutions of labs with their explanations. Each input is `((lab number, lab), whether its
 /// solution passed)`.
-pub fn answers(tried: &[((usize, &Lab), bool)], look: impl Into<TerminalStyle>) -> String {
-    render_lab_solutions(&LabWithDefects::from_legacy_labs(tried), look.into())
+pub fn answers(tried: &[((usize, &Lab), bool)], style: impl Into<TerminalStyle>) -> String {
+    render_lab_solutions(&LabWithDefects::from_legacy_labs(tried), style.into())
 }
 
 /// Renders the solutions of these training labs, with their explanations and defects.
-pub(crate) fn render_lab_solutions(labs: &[LabWithDefects], look: TerminalStyle) -> String {
-    let mut page = Page::new(look);
+pub(crate) fn render_lab_solutions(labs: &[LabWithDefects], style: TerminalStyle) -> String {
+    let mut page = Page::new(style);
     for (place, LabWithDefects { lab, defects }) in labs.iter().enumerate() {
         if place > 0 {
             page.blank_line();

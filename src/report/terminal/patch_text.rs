@@ -64,29 +64,29 @@ impl<'p> WrittenPatch<'p> {
 /// Returns a warning line if the patch alone is not enough: some changes must be made by hand, and without them the
 /// verdict differs from `complete`, the verdict with all changes. Otherwise, or if the patch was not written, returns
 /// an empty string.
-pub fn headline(delivery: &WrittenPatch<'_>, complete: Verdict, look: TerminalStyle) -> String {
-    let verdict = delivery.verified.map_or(complete, |verified| verified.patch_only.verdict);
-    if delivery.folder.is_none() || delivery.patch.manual.is_empty() || verdict == complete {
+pub fn headline(written_patch: &WrittenPatch<'_>, complete: Verdict, style: TerminalStyle) -> String {
+    let verdict = written_patch.verified.map_or(complete, |verified| verified.patch_only.verdict);
+    if written_patch.folder.is_none() || written_patch.patch.manual.is_empty() || verdict == complete {
         return String::new();
     }
-    let mut page = Page::new(look);
+    let mut page = Page::new(style);
     let (tone, word) = verdict_tone_and_label(verdict);
-    let manual = counted(delivery.patch.manual.len() as u64, "change");
+    let manual = counted(written_patch.patch.manual.len() as u64, "change");
     page.styled_line(tone, word, &format!(" with the patch alone: {manual} must be made by hand (see PATCH)"));
     page.finish()
 }
 
 /// Renders the PATCH section, which is printed after the report of [`advise_text`](crate::report::advise_text).
-pub fn render(delivery: &WrittenPatch<'_>, look: TerminalStyle) -> String {
-    let (WrittenPatch { patch, verified, .. }, mut page) = (delivery, Page::new(look));
+pub fn render(written_patch: &WrittenPatch<'_>, style: TerminalStyle) -> String {
+    let (WrittenPatch { patch, verified, .. }, mut page) = (written_patch, Page::new(style));
     let total = patch.included.len() + patch.manual.len();
     let share = format!("{} of {}", patch.included.len(), counted(total as u64, "change"));
-    let sum = match &delivery.folder {
+    let summary = match &written_patch.folder {
         Some(folder) => format!("{share} {} in the patch: {folder}", if total == 1 { "is" } else { "are" }),
         None if patch.included.is_empty() => format!("{share} can be written as a patch"),
         None => format!("{share} can be written as a patch, with --patch DIR"),
     };
-    page.heading("PATCH", &sum);
+    page.heading("PATCH", &summary);
     verified.iter().for_each(|verified| print_patch_verdicts(&mut page, patch, verified));
     if !patch.manual.is_empty() {
         page.blank_line();
@@ -95,8 +95,8 @@ pub fn render(delivery: &WrittenPatch<'_>, look: TerminalStyle) -> String {
     patch.manual.iter().take(MAX_LISTED_MANUAL_CHANGES).for_each(|change| page.paragraph("  - ", &change.instruction));
     let omitted = patch.manual.len().saturating_sub(MAX_LISTED_MANUAL_CHANGES);
     page.append_omitted_count("  ", omitted, " (see --output json)");
-    if delivery.folder.is_some() {
-        print_instructions(&mut page, delivery);
+    if written_patch.folder.is_some() {
+        print_instructions(&mut page, written_patch);
     }
     page.finish()
 }

@@ -71,7 +71,7 @@ fn proof_next_steps(proof: &Proof) -> Vec<String> {
         (Verdict::Undecided, _) => caveats::advice_for_undecided_verdict(&proof.caveats)
             .filter(|_| proof.undecided.is_empty())
             .unwrap_or("To reach a verdict, run again with more --seeds, a longer --time-budget or a higher --bound."),
-        (Verdict::Holds, _) if proof.checks.iter().any(|look| look.rule == NO_CLIENTS) => {
+        (Verdict::Holds, _) if proof.checks.iter().any(|style| style.rule == NO_CLIENTS) => {
             "The scenario sends no requests, so request loss was not tested. Add traffic to a workload as described \
              under CHECKS below."
         }
@@ -122,13 +122,13 @@ fn describe_fault_search_scope(proof: &Proof) -> String {
 }
 
 fn print_failure_cause(page: &mut Page, counterexample: &Counterexample) {
-    let own = &counterexample.plans_own;
-    page.heading("WHY", &format!("failure in the original scenario, seed {}", own.seed));
-    page.paragraph("  ", &own.message);
-    for fault in &own.faults {
+    let failing_run = &counterexample.plans_own;
+    page.heading("WHY", &format!("failure in the original scenario, seed {}", failing_run.seed));
+    page.paragraph("  ", &failing_run.message);
+    for fault in &failing_run.faults {
         page.paragraph("  fault: ", fault);
     }
-    for line in &own.chain {
+    for line in &failing_run.chain {
         page.line(&format!("  {}", reformat_timestamp(line)));
     }
 }
@@ -208,20 +208,20 @@ fn proof_stage_summary(stage: &ProofStage, proof: &Proof) -> String {
             let every =
                 if stage.every > 1 { format!(", testing 1 in {} injection times", stage.every) } else { String::new() };
             let before = format_count(stage.placements_before.unwrap_or_default());
-            let whole = if stage.complete { "" } else { " (search incomplete)" };
+            let incomplete_note = if stage.complete { "" } else { " (search incomplete)" };
             let run = match stage.alike {
                 _ if proof.stopped_after_screening => {
-                    format!("a sample of {} simulated{whole}", format_count(tally.runs))
+                    format!("a sample of {} simulated{incomplete_note}", format_count(tally.runs))
                 }
-                None => format!("{} simulated to the end{whole}", format_count(tally.runs)),
+                None => format!("{} simulated to the end{incomplete_note}", format_count(tally.runs)),
                 Some(alike) => {
                     let stands = match alike.left_out {
                         0 => String::new(),
                         more => format!(", representing {} more equivalent ones", format_count(more)),
                     };
                     format!(
-                        "{} simulated{whole}{stands}: {} until the cluster recovered and the rest to the end, \
-                         including a random sample of {} as a cross-check",
+                        "{} simulated{incomplete_note}{stands}: {} until the cluster recovered and the rest to the \
+                         end, including a random sample of {} as a cross-check",
                         format_count(tally.runs),
                         format_count(tally.followed),
                         format_count(alike.checked)
@@ -240,8 +240,8 @@ fn proof_stage_summary(stage: &ProofStage, proof: &Proof) -> String {
 /// The fault search stops runs at recovery and skips equivalent faults. Describes whether a random sample of runs
 /// without those shortcuts gave the same results.
 fn shortcut_validation_summary(proof: &Proof) -> String {
-    let found = ShortcutChecks::of(&proof.batches);
-    let mut told = match (found.both_ways, found.refuted_to_the_end, found.refuted_until_over) {
+    let checks = ShortcutChecks::of(&proof.batches);
+    let mut summary = match (checks.both_ways, checks.refuted_to_the_end, checks.refuted_until_over) {
         (0, ..) => String::new(),
         (runs, whole, followed) if whole == followed => {
             format!(
@@ -254,11 +254,11 @@ fn shortcut_validation_summary(proof: &Proof) -> String {
              recovery"
         ),
     };
-    if !found.missed_kinds.is_empty() {
-        told += &format!("; only the random sample found failures with {}", found.missed_kinds.join(", "));
+    if !checks.missed_kinds.is_empty() {
+        summary += &format!("; only the random sample found failures with {}", checks.missed_kinds.join(", "));
     }
-    let missed = !found.missed_kinds.is_empty() || found.refuted_to_the_end > found.refuted_until_over;
-    told + if missed { "; --all may find more failures" } else { "" }
+    let missed = !checks.missed_kinds.is_empty() || checks.refuted_to_the_end > checks.refuted_until_over;
+    summary + if missed { "; --all may find more failures" } else { "" }
 }
 
 /// Summarizes the search stage that injects two faults per run. `first_fault_count` is the number of different
@@ -310,8 +310,8 @@ fn print_objectives(page: &mut Page, proof: &Proof) {
     page.heading("OBJECTIVES", "");
     for held in &proof.objectives {
         let faults = risk_text::fault_count_label(held.faults);
-        let own = if held.own { "" } else { " (default objective for runs with faults)" };
-        page.paragraph(&format!("  {faults:<9} "), &format!("{}{own}", held.says.join("; ")));
+        let default_note = if held.own { "" } else { " (default objective for runs with faults)" };
+        page.paragraph(&format!("  {faults:<9} "), &format!("{}{default_note}", held.says.join("; ")));
     }
 }
 
@@ -323,9 +323,14 @@ fn print_control_runs(page: &mut Page, proof: &Proof) {
     page.heading("CONTROL RUNS", "longest time at risk of dropping requests, by fault");
     page.styled_line(Tone::Dim, &format!("  {:<32} {:>13} {:>13}", "fault", "no upgrade", "with upgrade"), "");
     let shown = proof.quiet_day.len().min(MAX_LISTED_FAULT_KINDS);
-    for day in &proof.quiet_day[..shown] {
-        let at_rest = if day.lasts { "no recovery".to_owned() } else { format_duration(day.exposed_s) };
-        page.line(&format!("  {:<32} {at_rest:>13} {:>13}", day.faults, format_duration(day.in_upgrade_s)));
+    for comparison in &proof.quiet_day[..shown] {
+        let without_upgrade =
+            if comparison.lasts { "no recovery".to_owned() } else { format_duration(comparison.exposed_s) };
+        page.line(&format!(
+            "  {:<32} {without_upgrade:>13} {:>13}",
+            comparison.faults,
+            format_duration(comparison.in_upgrade_s)
+        ));
     }
     page.append_omitted_count("  ", proof.quiet_day.len() - shown, " fault kinds");
 }

@@ -7,12 +7,12 @@ use crate::report::layout::page::{Page, Tone};
 use crate::sim::outcome::Verdict;
 
 /// Renders the estimated probability of a rare event, without describing the estimation method.
-pub fn render(found: &RareProbability, look: impl Into<TerminalStyle>) -> String {
-    rare_event_estimate_report(found, "", look).finish()
+pub fn render(found: &RareProbability, style: impl Into<TerminalStyle>) -> String {
+    rare_event_estimate_report(found, "", style).finish()
 }
 
 /// Renders the estimated probability of a rare event, and describes the estimation method.
-pub fn render_estimate(estimate: &RareEstimate, look: impl Into<TerminalStyle>) -> String {
+pub fn render_estimate(estimate: &RareEstimate, style: impl Into<TerminalStyle>) -> String {
     let found = &estimate.found;
     let (levels, method) = match estimate.estimator {
         Estimator::ByFaultCount => (
@@ -27,13 +27,13 @@ pub fn render_estimate(estimate: &RareEstimate, look: impl Into<TerminalStyle>) 
              with new random times for rate-based faults. The confidence interval is approximate.",
         ),
     };
-    let mut page = rare_event_estimate_report(found, &levels, look);
+    let mut page = rare_event_estimate_report(found, &levels, style);
     page.paragraph("  ", method);
     page.finish()
 }
 
-fn rare_event_estimate_report(estimate: &RareProbability, levels: &str, look: impl Into<TerminalStyle>) -> Page {
-    let mut page = Page::new(look);
+fn rare_event_estimate_report(estimate: &RareProbability, levels: &str, style: impl Into<TerminalStyle>) -> Page {
+    let mut page = Page::new(style);
     let [low, high] = estimate.interval;
     let percent = estimate.confidence * 100.0;
     let figure = match estimate.probability {

@@ -52,14 +52,14 @@ pub fn render(outcome: &Outcome, trace: Option<&Trace>, style: &Style) -> String
 
 /// [`render`] for the given destination. The verdict, its reason and the next step come first, so that they fit on a
 /// screen of 24 lines.
-pub fn render_for(outcome: &Outcome, trace: Option<&Trace>, style: &Style, read: ReportDestination) -> String {
-    let (columns, again) = match read {
+pub fn render_for(outcome: &Outcome, trace: Option<&Trace>, style: &Style, destination: ReportDestination) -> String {
+    let (columns, reproduce_label) = match destination {
         ReportDestination::Window(columns) => (columns, "reproduce:"),
         ReportDestination::File => (DEFAULT_COLUMNS, "reproduce, in this folder:"),
     };
     let mut page = Page::new(TerminalStyle { color: style.color, columns });
     print_verdict(&mut page, outcome, trace);
-    print_findings(&mut page, outcome, read);
+    print_findings(&mut page, outcome, destination);
     print_run_caveats(&mut page, outcome);
     page.heading("NEXT", "");
     if outcome.next_command.is_empty() {
@@ -79,7 +79,7 @@ pub fn render_for(outcome: &Outcome, trace: Option<&Trace>, style: &Style, read:
     print_control_plane(&mut page, outcome);
     synthetic_probes::print_synthetic_probes(&mut page, outcome);
     print_pod_moves(&mut page, outcome);
-    page.reproduce_command(again, &reproduce_command(outcome, style));
+    page.reproduce_command(reproduce_label, &reproduce_command(outcome, style));
     page.finish()
 }
 
@@ -104,14 +104,14 @@ fn print_verdict(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>) {
     }
 }
 
-fn print_findings(page: &mut Page, outcome: &Outcome, read: ReportDestination) {
+fn print_findings(page: &mut Page, outcome: &Outcome, destination: ReportDestination) {
     if outcome.findings.is_empty() {
         return;
     }
     let is_rate_assumed =
         outcome.caveats.assumptions.iter().any(|assumed| assumed.id == AssumptionTopic::RequestRate.id());
     let listing =
-        FindingListOptions { shows_lost_requests: !is_rate_assumed, lists_all: read == ReportDestination::File };
+        FindingListOptions { shows_lost_requests: !is_rate_assumed, lists_all: destination == ReportDestination::File };
     page.blank_line();
     finding_list::print_findings_section(page, &outcome.findings.iter().collect_vec(), listing);
     let has_scope = caveats::is_caveats_section_printed(&outcome.caveats, &outcome.existing_problems, outcome.verdict);
@@ -138,13 +138,13 @@ fn print_run_caveats(page: &mut Page, outcome: &Outcome) {
 fn print_upgrade(page: &mut Page, outcome: &Outcome) {
     let upgrade = &outcome.upgrade;
     let time = format_duration(upgrade.seconds);
-    let sum = match upgrade.result {
+    let summary = match upgrade.result {
         UpgradeResult::Completed => format!("completed in {time}"),
         UpgradeResult::Failed => format!("failed after {time}"),
         UpgradeResult::Stalled => format!("stalled after {time}: no further progress is possible"),
         UpgradeResult::Horizon => format!("still running after {time}, when the simulation limit was reached"),
     };
-    page.heading("UPGRADE", &sum);
+    page.heading("UPGRADE", &summary);
     // Print what blocked the upgrade here only if no check failed. Otherwise `print_violations` prints it.
     if let Some(blocker) = upgrade.blocker.as_ref().filter(|_| outcome.reasons.is_empty()) {
         page.paragraph("  blocked by: ", blocker);
@@ -160,21 +160,21 @@ fn print_upgrade(page: &mut Page, outcome: &Outcome) {
 /// Prints one bar of phase letters for each node or group, and a legend.
 fn print_phase_bars(page: &mut Page, outcome: &Outcome) {
     let upgrade = &outcome.upgrade;
-    let units = phase_timeline::phase_bars(&upgrade.steps, outcome.sim_seconds);
-    if units.is_empty() {
+    let bars = phase_timeline::phase_bars(&upgrade.steps, outcome.sim_seconds);
+    if bars.is_empty() {
         return;
     }
-    let from = units.iter().map(phase_timeline::PhaseBar::start).fold(f64::INFINITY, f64::min);
-    let to = units.iter().map(phase_timeline::PhaseBar::end).fold(0.0, f64::max);
+    let from = bars.iter().map(phase_timeline::PhaseBar::start).fold(f64::INFINITY, f64::min);
+    let to = bars.iter().map(phase_timeline::PhaseBar::end).fold(0.0, f64::max);
     let (left, right) = (clock(from), clock(to));
-    let bar = phase_timeline::phase_bar_columns(page.columns());
-    let room = bar.saturating_sub(left.len());
+    let bar_width = phase_timeline::phase_bar_columns(page.columns());
+    let room = bar_width.saturating_sub(left.len());
     let header = format!("  {:<14} {:>7} {:>11}  {left}{right:>room$}", "node or group", "start", "duration");
     page.styled_line(Tone::Dim, &header, "");
     let shown = |index: usize, open: bool| index < MAX_TIMELINE_ROWS || (open && index < MAX_TIMELINE_ROWS * 2);
     let mut left_out = 0;
-    for (index, unit) in units.iter().enumerate() {
-        if shown(index, unit.is_unfinished) { page.line(&unit.format_line(from, to, bar)) } else { left_out += 1 }
+    for (index, unit) in bars.iter().enumerate() {
+        if shown(index, unit.is_unfinished) { page.line(&unit.format_line(from, to, bar_width)) } else { left_out += 1 }
     }
     page.append_omitted_count("  ", left_out, "");
     let used = |phase: &str| upgrade.steps.iter().any(|step| step.phase == phase);

@@ -68,9 +68,9 @@ pub(crate) fn run_shell_command(
         is_json: args.output == OutputFormat::Json,
     };
     // Select the `runbook` strategy before loading the scenario, so that `--set` can change that strategy's settings.
-    let mut plan = ScenarioArgs { strategy: Some(RUNBOOK_STRATEGY.entry.name.to_owned()), ..without_runbook };
-    plan.overrides.push(format!("strategy.{RUNBOOK_COMMANDS_SETTING_KEY}=''"));
-    let cluster = source::load_scenario(&plan, terminal)?;
+    let mut runbook_args = ScenarioArgs { strategy: Some(RUNBOOK_STRATEGY.entry.name.to_owned()), ..without_runbook };
+    runbook_args.overrides.push(format!("strategy.{RUNBOOK_COMMANDS_SETTING_KEY}=''"));
+    let cluster = source::load_scenario(&runbook_args, terminal)?;
     terminal.print_warnings(&cluster);
     run_interactive_shell(&cluster, &options, terminal)
 }
@@ -143,9 +143,13 @@ impl Shell<'_> {
         }
         self.last_saved_runbook = self.session.runbook();
         let status = self.simulate_command("")?.status;
-        let plane = &cluster.spec.control_plane;
-        let goal = if plane.from == plane.to { String::new() } else { format!(", to be upgraded to {}", plane.to) };
-        self.print(&format!("Simulated cluster {}: Kubernetes {}{goal}.", cluster.name, plane.from))?;
+        let control_plane = &cluster.spec.control_plane;
+        let goal = if control_plane.from == control_plane.to {
+            String::new()
+        } else {
+            format!(", to be upgraded to {}", control_plane.to)
+        };
+        self.print(&format!("Simulated cluster {}: Kubernetes {}{goal}.", cluster.name, control_plane.from))?;
         self.print("Nothing that you type is executed. Try `kubectl get nodes`, or `help`.")?;
         self.print_status(status)
     }
@@ -282,9 +286,9 @@ impl Shell<'_> {
 
     /// Simulates the session's runbook to the end, as `rollproof run` does.
     fn simulate_whole_runbook(&self) -> Result<FinishedRun, Failure> {
-        let plan = self.session.scenario(&self.runbook_display_name())?;
-        let watch = RunOptions { trace: true, stop: Some(self.terminal.interrupt().flag()), progress: None };
-        review::run(&plan, self.options.seed, watch)
+        let scenario = self.session.scenario(&self.runbook_display_name())?;
+        let run_options = RunOptions { trace: true, stop: Some(self.terminal.interrupt().flag()), progress: None };
+        review::run(&scenario, self.options.seed, run_options)
             .map_err(|error| single_run_error_to_failure(&error, self.options.seed))
     }
 

@@ -1,4 +1,4 @@
-//! The final lab: a patch upgrade from Kubernetes 1.15.7 to 1.15.10.
+//! Lab: A patch upgrade from Kubernetes 1.15.7 to 1.15.10.
 
 use crate::lab::Lab;
 
