@@ -15,7 +15,7 @@ use clap::{Arg, ArgAction, ArgMatches, CommandFactory, FromArgMatches};
 
 use super::args::{Args, Command, KUBE_CONTEXT_ENV_VAR, SET_OPTION_ENV_VAR, ScenarioArgs, on_off_flag_parser};
 use crate::base::Collect;
-use crate::cli::input::plan::input_is_scenario;
+use crate::cli::input::source::input_is_scenario;
 
 /// Pairs of argument ids: the first argument's environment variable is ignored when the second argument is on the
 /// command line.
@@ -48,7 +48,8 @@ pub(crate) struct UsageError {
 
 /// Parses the arguments and environment of this process.
 pub(crate) fn parse_cli_args() -> Result<ParsedArgs, UsageError> {
-    // `ROLLPROOF_CONTEXT` makes the input argument optional, so keep it in the parse that ignores all other variables.
+    // The command line is first parsed without environment variables. `ROLLPROOF_CONTEXT` is the exception, because
+    // setting it makes the scenario argument optional.
     let has_context = std::env::var_os(KUBE_CONTEXT_ENV_VAR).is_some_and(|name| !name.is_empty());
     let is_kept = |arg: &Arg| has_context && arg.get_env() == Some(KUBE_CONTEXT_ENV_VAR.as_ref());
     let first_pass = map_args(clap_command_as_invoked(), &|arg| if is_kept(&arg) { arg } else { arg.env(None) });
@@ -62,27 +63,33 @@ pub(crate) fn parse_cli_args() -> Result<ParsedArgs, UsageError> {
         };
         UsageError { error, env_vars_in_use: Vec::new() }
     })?;
-    let given = ids_given_on_command_line(&typed);
-    let used = env_vars_in_use(typed.subcommand_name(), &given);
+    let command_line_ids = ids_given_on_command_line(&typed);
+    let used = env_vars_in_use(typed.subcommand_name(), &command_line_ids);
     let failed = |error| UsageError { error, env_vars_in_use: used.values().cloned().collect_vec() };
     let is_for_clap =
         |arg: &Arg| used.contains_key(arg.get_id().as_str()) && arg.get_env() != Some(SET_OPTION_ENV_VAR.as_ref());
     let command = map_args(clap_command_as_invoked(), &|arg| if is_for_clap(&arg) { arg } else { arg.env(None) });
-    let mut args = parse_args_with_clap_command(command, std::env::args_os()).map_err(failed)?;
-    if let (Some(plan), Some(text)) = (scenario_args_mut(&mut args.command), std::env::var_os(SET_OPTION_ENV_VAR)) {
+    let mut args = parse_args_with_clap_command(command, std::env::args_os().collect_vec()).map_err(failed)?;
+    if let (Some(scenario_args), Some(text)) =
+        (scenario_args_mut(&mut args.command), std::env::var_os(SET_OPTION_ENV_VAR))
+    {
         let invalid =
             || failed(clap::Error::raw(ErrorKind::InvalidUtf8, format!("{SET_OPTION_ENV_VAR} is not valid UTF-8\n")));
         let mut overrides = split_overrides(text.to_str().ok_or_else(invalid)?);
-        // With `--to`, drop any target version from `ROLLPROOF_SET`, which is applied later and would beat the flag.
-        overrides.retain(|setting| !(given.contains("to") && sets_target_version(setting)));
-        plan.overrides.splice(..0, overrides);
+        // If `--to` is given, drop the `ROLLPROOF_SET` overrides of the target version, so that the flag takes
+        // precedence.
+        overrides.retain(|setting| !(command_line_ids.contains("to") && sets_target_version(setting)));
+        scenario_args.overrides.splice(..0, overrides);
     }
-    // If the input is a scenario, ignore the environment variables that apply only to manifests.
-    if let Some(plan) = scenario_args_mut(&mut args.command).filter(|plan| input_is_scenario(plan)) {
-        plan.sources.context.take_if(|_| !given.contains("context"));
-        plan.sources.facts.take_if(|_| !given.contains("facts"));
-        plan.sources.profiles.retain(|_| given.contains("profiles"));
-        plan.sources.render &= given.contains("render");
+    // If the user passed a scenario instead of Kubernetes manifests, ignore the manifest-only options that came from
+    // environment variables.
+    if let Some(scenario_args) =
+        scenario_args_mut(&mut args.command).filter(|scenario_args| input_is_scenario(scenario_args))
+    {
+        scenario_args.sources.context.take_if(|_| !command_line_ids.contains("context"));
+        scenario_args.sources.facts.take_if(|_| !command_line_ids.contains("facts"));
+        scenario_args.sources.profiles.retain(|_| command_line_ids.contains("profiles"));
+        scenario_args.sources.render &= command_line_ids.contains("render");
     }
     let scenario_variables = SCENARIO_OPTION_IDS.iter().filter_map(|id| used.get(*id).cloned()).collect_vec();
     Ok(ParsedArgs { args, scenario_variables })
@@ -97,21 +104,13 @@ fn clap_command_as_invoked() -> clap::Command {
 }
 
 /// Parses a command line that an earlier process stored, ignoring this process's environment.
-pub(crate) fn parse_args_ignoring_env(
-    words: impl IntoIterator<Item = impl Into<OsString> + Clone>,
-) -> Result<Args, clap::Error> {
-    parse_args_with_clap_command(clap_command_without_env_vars(), words)
+pub(crate) fn parse_args_ignoring_env(words: Vec<String>) -> Result<Args, clap::Error> {
+    let command = map_args(Args::command(), &|arg| arg.env(None));
+    parse_args_with_clap_command(command, words.into_iter().map(OsString::from).collect_vec())
 }
 
-fn parse_args_with_clap_command(
-    command: clap::Command,
-    words: impl IntoIterator<Item = impl Into<OsString> + Clone>,
-) -> Result<Args, clap::Error> {
+fn parse_args_with_clap_command(command: clap::Command, words: Vec<OsString>) -> Result<Args, clap::Error> {
     Args::from_arg_matches(&command.try_get_matches_from(words)?)
-}
-
-fn clap_command_without_env_vars() -> clap::Command {
-    map_args(Args::command(), &|arg| arg.env(None))
 }
 
 fn map_args(command: clap::Command, change: &dyn Fn(Arg) -> Arg) -> clap::Command {
@@ -143,13 +142,13 @@ fn env_vars_in_use(subcommand: Option<&str>, command_line_ids: &BTreeSet<&str>) 
 
 fn scenario_args_mut(command: &mut Command) -> Option<&mut ScenarioArgs> {
     match command {
-        Command::Run(run) => Some(&mut run.plan),
-        Command::Prove(prove) => Some(&mut prove.plan),
-        Command::Advise(advise) => Some(&mut advise.plan),
-        Command::Compare(compare) => Some(&mut compare.plan),
-        Command::Shell(shell) => Some(&mut shell.plan),
-        Command::Rare(rare) => Some(&mut rare.plan),
-        Command::Check(check) => Some(&mut check.plan),
+        Command::Run(run) => Some(&mut run.input),
+        Command::Prove(prove) => Some(&mut prove.input),
+        Command::Advise(advise) => Some(&mut advise.input),
+        Command::Compare(compare) => Some(&mut compare.input),
+        Command::Shell(shell) => Some(&mut shell.input),
+        Command::Rare(rare) => Some(&mut rare.input),
+        Command::Check(check) => Some(&mut check.input),
         Command::Init(_)
         | Command::Merge(_)
         | Command::Verify(_)
@@ -178,7 +177,8 @@ fn split_overrides(text: &str) -> Vec<String> {
     while at < bytes.len() {
         let starts_with = |mark: &&str| bytes[at..].starts_with(mark.as_bytes());
         at += match quote {
-            // Only basic (double-quoted) TOML strings have escapes, so skip the escaped character only in those.
+            // Skip a backslash and the character after it inside double quotes. Single-quoted TOML strings have no
+            // escapes.
             Some(open) if open.starts_with('"') && bytes[at] == b'\\' => 2,
             Some(_) => quote.take_if(|open| starts_with(open)).map_or(1, str::len),
             None if matches!(bytes[at], b';' | b'\n') => {

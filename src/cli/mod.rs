@@ -58,15 +58,16 @@ pub fn main() -> ExitCode {
         | Command::Completions { .. }
         | Command::Man { .. } => None,
     };
-    let ended = panic_guard::catch_panic(seed, || run_subcommand(&args, &mut terminal));
-    let exit = match ended {
-        // Ctrl-C came too late to stop the work. All results are saved, but the exit code still reports it.
+    let result = panic_guard::catch_panic(seed, || run_subcommand(&args, &mut terminal));
+    let exit = match result {
+        // The command finished and saved its results although Ctrl-C was pressed. Still exit as interrupted.
         Ok(_) if terminal.interrupt().is_set() => Exit::Interrupted,
         Ok(exit) => exit,
         Err(failure) => {
             terminal.print_stderr(&failure.to_string());
             if args.output == OutputFormat::Json {
-                // Also report the failure as JSON. If stdout is not writable, the exit code still signals it.
+                // Print the error as JSON on stdout too. A failed write is ignored, because the exit code reports the
+                // error anyway.
                 let _ = terminal.print(&failure.to_json());
             }
             failure.exit_code()
@@ -79,9 +80,9 @@ fn run_subcommand(args: &Args, terminal: &mut Terminal) -> Result<Exit, Failure>
     match &args.command {
         Command::Init(init) => init::run_init_command(init, terminal),
         Command::Run(run) => run::simulate_and_report_one_seed(args, run, terminal),
-        Command::Prove(prove) => prove::run_prove_command(args, prove, terminal),
+        Command::Prove(prove) => prove::run_prove_command(args, prove, None, terminal),
         Command::Advise(asked) => advise::run_advise_command(args, asked, terminal),
-        Command::Compare(compare) => compare::run_compare_command(args, compare, terminal),
+        Command::Compare(compare) => compare::run_compare_command(args, compare, None, terminal),
         Command::Shell(flags) => shell::run_shell_command(args, flags, terminal),
         Command::Rare(rare) => rare::estimate_rare_failure(args, rare, terminal),
         Command::Merge(asked) => merge::run_merge_command(args, asked, terminal),

@@ -14,11 +14,11 @@ use crate::config::{
 };
 use crate::observe::laws;
 
-/// The settings of a lab.
+/// The name of the settings file in a lab's folder.
 pub(crate) const LAB_SETTINGS_FILE: &str = "lab.toml";
-/// The instructions of a lab.
+/// The name of the file in a lab's folder that holds the instructions for the student.
 pub(crate) const LAB_TASK_FILE: &str = "task.md";
-/// The subfolder with the files that a student receives.
+/// The name of the subfolder of a lab's folder that holds the files that a student starts with.
 pub(crate) const LAB_START_FOLDER: &str = "start";
 /// The subfolder with the files that the reference solution changes.
 pub(crate) const LAB_SOLUTION_FOLDER: &str = "solution";
@@ -69,10 +69,8 @@ fn lab_file_layout_errors(lab: &LabDefinition) -> Vec<String> {
     if lab.instructions.trim().is_empty() {
         errors.push(format!("`{LAB_TASK_FILE}` is missing or empty; write the instructions in it"));
     }
-    match (
-        lab.starting_files.contains_key(SCENARIO_FILE),
-        lab.starting_files.keys().any(|name| is_yaml_file_name(name)),
-    ) {
+    let has_manifests = lab.starting_files.keys().any(|name| is_yaml_file_name(name));
+    match (lab.starting_files.contains_key(SCENARIO_FILE), has_manifests) {
         (true, true) => errors.push(format!("`{LAB_START_FOLDER}` has both `{SCENARIO_FILE}` and manifests; keep one")),
         (false, false) => {
             errors.push(format!("`{LAB_START_FOLDER}` needs either `{SCENARIO_FILE}` or `.yaml` manifests"))
@@ -117,26 +115,22 @@ fn read_lab_settings(mut root: Reader<'_>, lab: &mut LabDefinition) {
     lab.violated_invariant = root.optional("violates").choice(&invariants).map(str::to_owned);
     lab.editable = read_editable_parts(&root.optional("editable"), &lab.starting_files);
     lab.limits = root.optional("limit").tables().into_iter().map(read_setting_limit).collect_vec();
-    lab.checks = root
-        .optional("check")
-        .tables()
-        .into_iter()
-        .map(|table| read_solution_check(table, &lab.starting_files))
-        .collect_vec();
-    lab.hints =
-        root.optional("hint").tables().into_iter().map(|table| read_lab_hint(table, &lab.starting_files)).collect_vec();
+    let start = &lab.starting_files;
+    lab.checks = root.optional("check").tables().into_iter().map(|it| read_solution_check(it, start)).collect_vec();
+    lab.hints = root.optional("hint").tables().into_iter().map(|it| read_lab_hint(it, start)).collect_vec();
     let mut keys = BTreeSet::new();
     lab.questions = root.optional("question").tables().into_iter().map(|it| read_question(it, &mut keys)).collect_vec();
     root.finish();
 }
 
-/// Returns the starting file `name`, or reports at `item` that there is none.
+/// Returns the contents of the file `name` in the lab's `start` folder. If there is no such file, records an error on
+/// `item`, the `lab.toml` value that names it.
 fn find_starting_file_or_report<'f>(name: &str, item: &Item<'_>, start: &'f FileSet) -> Option<&'f String> {
     if !start.contains_key(name) {
-        let meant = nearest(name, start.keys().map(String::as_str));
-        let help = meant.map_or_else(
+        let suggestion = nearest(name, start.keys().map(String::as_str));
+        let help = suggestion.map_or_else(
             || "write a file name in quotes, as in \"plan.toml\"".to_owned(),
-            |meant| format!("did you mean \"{meant}\"?"),
+            |suggestion| format!("did you mean \"{suggestion}\"?"),
         );
         item.error(code::VALUE, format!("`{name}` is not a file in `{LAB_START_FOLDER}`; {help}"));
     }
@@ -235,11 +229,7 @@ fn read_question(mut table: Reader<'_>, keys: &mut BTreeSet<String>) -> Question
     if !keys.insert(key.clone()) && item.is_string() {
         item.error(code::DUPLICATE, format!("an earlier question has the key `{key}` too"));
     }
-    let question = Question {
-        key,
-        text: trimmed_string(&table.required("text")),
-        answers: string_list(&table.required("answers")),
-    };
+    let (text, answers) = (trimmed_string(&table.required("text")), string_list(&table.required("answers")));
     table.finish();
-    question
+    Question { key, text, answers }
 }

@@ -1,4 +1,5 @@
-//! Grades a submission: first its locked keys, answers and limits, then a small proof, then the lab's own checks.
+//! Grades a student's lab solution. Checks, in order: forbidden edits, answers to questions, limits on settings, a
+//! short `prove` search, and the lab's own conditions.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -18,7 +19,8 @@ use crate::sim::findings::Finding;
 use crate::sim::outcome::Verdict;
 use crate::sim::{self, RunOptions};
 
-/// Maximum number of seeds for a lab check. An exercise needs less confidence than a CI gate.
+/// The maximum number of random seeds that are simulated to grade a lab. An exercise needs less confidence than a CI
+/// gate.
 const MAX_LAB_GRADING_SEEDS: u64 = 200;
 /// The failure rate that a lab check rules out. A preStop hook that is slightly too short loses requests on about one
 /// seed in a hundred.
@@ -31,7 +33,7 @@ pub(super) const LAB_TRACED_RUN_SEED: u64 = 1;
 #[derive(Clone, Debug)]
 pub(crate) enum LabGrade {
     Passed,
-    /// The student changed these locked keys or files.
+    /// The student changed these keys or files, which the lab does not allow editing.
     LockedItemsChanged(Vec<String>),
     Unanswered(Vec<Question>),
     GoalMissed(MissedLabGoal),
@@ -43,7 +45,7 @@ pub(crate) struct MissedLabGoal {
     pub(crate) counterexample: Option<Box<Counterexample>>,
     /// The runbook line that is to blame, as `FILE:LINE: COMMAND`.
     pub(crate) runbook_command: Option<String>,
-    /// The import's warnings about the manifests, formatted for a terminal.
+    /// The warnings from importing the student's Kubernetes manifests, formatted for a terminal.
     pub(crate) warnings: Vec<String>,
 }
 
@@ -71,7 +73,8 @@ pub(crate) struct LabGrader<'a> {
     cancel_flag: &'a AtomicBool,
     /// Whether to find out why a submission's simulated upgrade fails. It does not affect which submissions pass.
     explains_failures: bool,
-    /// The result of each simulated scenario, by the lab's name, folder and edition, and the scenario's hash.
+    /// Caches grading results, so that identical solutions are simulated once. The key is the lab's `name`, `folder`
+    /// and `is_first_edition`, and the hash of the student's scenario.
     cached_results: BTreeMap<(String, Option<PathBuf>, bool, String), Option<MissedLabGoal>>,
 }
 
@@ -81,32 +84,38 @@ impl<'a> LabGrader<'a> {
         LabGrader { cancel_flag: stop, explains_failures: true, cached_results: BTreeMap::new() }
     }
 
-    /// A faster grader for callers that only need to know whether a submission passes.
+    /// Creates a grader that saves time by not explaining failures, for callers that only need pass or fail.
     pub(crate) const fn without_explanations(stop: &'a AtomicBool) -> LabGrader<'a> {
         LabGrader { cancel_flag: stop, explains_failures: false, cached_results: BTreeMap::new() }
     }
 
-    pub(crate) fn grade(&mut self, lab: &LabDefinition, work: &LabSubmission) -> Result<LabGrade, LabGradingError> {
-        let changed = work.forbidden_changes(lab).map_err(LabGradingError::Invalid)?;
+    pub(crate) fn grade(
+        &mut self,
+        lab: &LabDefinition,
+        submission: &LabSubmission,
+    ) -> Result<LabGrade, LabGradingError> {
+        let changed = submission.forbidden_changes(lab).map_err(LabGradingError::Invalid)?;
         if !changed.is_empty() {
             return Ok(LabGrade::LockedItemsChanged(changed));
         }
-        let wrong = wrong_answers(lab, work).map_err(LabGradingError::Invalid)?;
+        let wrong = wrong_answers(lab, submission).map_err(LabGradingError::Invalid)?;
         if !wrong.is_empty() {
             return Ok(LabGrade::Unanswered(wrong));
         }
         if lab.editable.is_empty() {
             return Ok(LabGrade::Passed);
         }
-        let ScenarioWithWarnings { scenario, warnings } = work.load_scenario(lab).map_err(LabGradingError::Invalid)?;
+        let ScenarioWithWarnings { scenario, warnings } =
+            submission.load_scenario(lab).map_err(LabGradingError::Invalid)?;
         if let Some(shortfall) = self.why_goal_is_missed(lab, &scenario).map_err(LabGradingError::Simulation)? {
             return Ok(LabGrade::GoalMissed(MissedLabGoal { warnings, ..shortfall }));
         }
-        let unmet = checks::first_failed_field_check(lab, work).map_err(LabGradingError::Invalid)?;
+        let unmet = checks::first_failed_field_check(lab, submission).map_err(LabGradingError::Invalid)?;
         Ok(unmet.map_or(LabGrade::Passed, |why| LabGrade::GoalMissed(why.into())))
     }
 
-    /// Says why a scenario whose locked keys are unchanged misses the lab's goal, if it does.
+    /// Simulates a student's scenario, and returns why it misses the lab's goal, or `None` if it meets the goal. The
+    /// caller must already have rejected forbidden edits.
     pub(super) fn why_goal_is_missed(
         &mut self,
         lab: &LabDefinition,
@@ -117,8 +126,8 @@ impl<'a> LabGrader<'a> {
             return Ok(known.clone());
         }
         let shortfall = match self.simulate_and_check_goal(lab, scenario) {
-            // The default advice for a cluster that never becomes healthy may name keys that the student must not
-            // change. Name the lab's editable keys instead.
+            // If the cluster never becomes healthy, tell the student which keys the lab lets them edit. The usual
+            // advice may name keys that they must not change.
             Err(SearchFailure::Broken { why, never_healthy: true, .. }) => {
                 Some(format!("{why}. Choose another value for {}.", lab.editable_keys_and_files().join(" or ")).into())
             }
@@ -138,15 +147,16 @@ impl<'a> LabGrader<'a> {
         }
         let proof = match self.explains_failures {
             true => grade_by_simulation(scenario, self.cancel_flag)?,
-            false => with_lab_proof_options(self.cancel_flag, |ask, work| {
-                search::prove_without_counterexample(scenario, ask, work)
+            false => with_lab_proof_options(self.cancel_flag, |options, exec_options| {
+                search::prove_without_counterexample(scenario, options, exec_options)
             })?,
         };
         if proof.verdict != Verdict::Holds {
             return Ok(Some(missed_goal_from_proof(proof)));
         }
-        let watch = RunOptions { trace: true, progress: None, stop: Some(self.cancel_flag) };
-        let run = catch_run_failure(LAB_TRACED_RUN_SEED, Vec::new, || sim::run(scenario, LAB_TRACED_RUN_SEED, watch))?;
+        let run_options = RunOptions { trace: true, progress: None, stop: Some(self.cancel_flag) };
+        let run =
+            catch_run_failure(LAB_TRACED_RUN_SEED, Vec::new, || sim::run(scenario, LAB_TRACED_RUN_SEED, run_options))?;
         let start = LabSubmission::from_starting_files(lab).load_scenario(lab).ok().map(|loaded| loaded.scenario);
         let unmet = requirements::first_unmet_requirement(lab, start.as_ref().unwrap_or(scenario), scenario, &run)
             .or_else(|| checks::first_failed_event_check(lab, &run));
@@ -155,8 +165,8 @@ impl<'a> LabGrader<'a> {
 }
 
 /// Returns the questions that lack a correct answer, or the syntax errors of the answers file.
-fn wrong_answers(lab: &LabDefinition, work: &LabSubmission) -> Result<Vec<Question>, String> {
-    let answers = parse_toml(&work.file_path(LAB_ANSWERS_FILE), work.file_text(LAB_ANSWERS_FILE))?;
+fn wrong_answers(lab: &LabDefinition, submission: &LabSubmission) -> Result<Vec<Question>, String> {
+    let answers = parse_toml(&submission.file_path(LAB_ANSWERS_FILE), submission.file_text(LAB_ANSWERS_FILE))?;
     Ok(lab.questions.iter().filter(|question| !is_answered_correctly(question, &answers)).cloned().collect_vec())
 }
 
@@ -164,9 +174,12 @@ fn missed_goal_from_proof(proof: Proof) -> MissedLabGoal {
     let blamed =
         |finding: &Finding| finding.runbook.as_ref().map(|line| format!("{}: {}", line.location, line.command));
     MissedLabGoal {
-        // Prefer the counterexample's message. The search's summary counts only the faults that the search injects, not
-        // those in the lab's scenario.
-        reason: proof.counterexample.as_ref().map_or(proof.finding, |found| found.plans_own.message.clone()),
+        // Use the failing run's own message if there is one. The proof's summary would leave out the faults that the
+        // lab's scenario schedules.
+        reason: proof
+            .counterexample
+            .as_ref()
+            .map_or(proof.finding, |counterexample| counterexample.plans_own.message.clone()),
         runbook_command: proof.findings.iter().find_map(blamed),
         counterexample: proof.counterexample.map(Box::new),
         warnings: Vec::new(),
@@ -177,12 +190,12 @@ fn missed_goal_from_proof(proof: Proof) -> MissedLabGoal {
 ///
 /// # Errors
 /// Fails if a simulation run could not be completed, as for [`prove::prove`].
-pub fn grade_by_simulation(plan: &Scenario, stop: &AtomicBool) -> Result<Proof, SearchFailure> {
-    with_lab_proof_options(stop, |ask, work| prove::prove(plan, ask, work))
+pub fn grade_by_simulation(scenario: &Scenario, stop: &AtomicBool) -> Result<Proof, SearchFailure> {
+    with_lab_proof_options(stop, |options, exec_options| prove::prove(scenario, options, exec_options))
 }
 
 fn with_lab_proof_options<R>(stop: &AtomicBool, prove: impl FnOnce(&ProveOptions, &mut ExecOptions<'_>) -> R) -> R {
-    let ask = ProveOptions {
+    let options = ProveOptions {
         faults: 0,
         kinds: Vec::new(),
         laws: None,
@@ -192,5 +205,8 @@ fn with_lab_proof_options<R>(stop: &AtomicBool, prove: impl FnOnce(&ProveOptions
         statics: false,
         faults_per_hour: None,
     };
-    prove(&ask, &mut ExecOptions { jobs: 0, progress: &|_, _, _| {}, stop, over: &|| false, journal: &mut NoJournal })
+    prove(
+        &options,
+        &mut ExecOptions { jobs: 0, progress: &|_, _, _| {}, stop, over: &|| false, journal: &mut NoJournal },
+    )
 }

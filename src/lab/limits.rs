@@ -6,31 +6,23 @@ use crate::base::Collect;
 use crate::config::{Value, ValueKind, quantity};
 use crate::scenario::{self, Scenario};
 
-/// Describes the first limit that the scenario exceeds. Defaults count as if they were written out.
+/// Returns a message about the first of `limits` that a scenario setting exceeds. Settings left at their defaults are
+/// checked too.
 pub(super) fn describe_first_exceeded_limit(limits: &[SettingLimit], scenario: &Scenario) -> Option<String> {
     if limits.is_empty() {
         return None;
     }
     let fields = fields_including_defaults(scenario);
     limits.iter().find_map(|limit| {
-        let (found, max) = fields.values_at(&limit.key).find_map(|value| {
-            match (parse_as_same_type_as(limit.max, value)?, limit.max) {
-                (CountOrDuration::Count(found), CountOrDuration::Count(max)) => {
-                    (found > max).then(|| (found.to_string(), max.to_string()))
-                }
-                (CountOrDuration::Duration(found), CountOrDuration::Duration(max)) => {
-                    (found > max).then(|| (found.to_string(), max.to_string()))
-                }
-                (CountOrDuration::Count(_), CountOrDuration::Duration(_))
-                | (CountOrDuration::Duration(_), CountOrDuration::Count(_)) => None,
-            }
-        })?;
-        let message = format!("{} is {found}, but this lab allows at most {max}. {}", limit.label, limit.reason);
+        let mut values = fields.values_at(&limit.key).filter_map(|value| parse_as_same_type_as(limit.max, value));
+        let (actual, max) = (values.find(|value| *value > limit.max)?, limit.max);
+        let message = format!("{} is {actual}, but this lab allows at most {max}. {}", limit.label, limit.reason);
         Some(message.trim_end().to_owned())
     })
 }
 
-/// Returns the limits that could never apply to this scenario, because it has no value of their type at their key.
+/// Returns the `limits` that can have no effect, because the scenario has no setting with the limit's key and type
+/// (count or duration).
 pub(super) fn inapplicable_limits<'a>(limits: &'a [SettingLimit], scenario: &Scenario) -> Vec<&'a SettingLimit> {
     let fields = fields_including_defaults(scenario);
     limits

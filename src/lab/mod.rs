@@ -25,7 +25,6 @@ pub(crate) mod review;
 mod submission;
 
 use crate::config::{Diagnostics, Sources, ValueKind, parse};
-use exercises as of;
 
 pub use answers::{answer_syntax_errors, answer_syntax_errors as misread};
 pub(crate) use answers::{blank_answers_file, reference_answers_file};
@@ -45,14 +44,15 @@ pub use progress::{LabProgress, LabProgress as Progress, LabState, LabState as S
 pub(crate) use review::LabWithDefects;
 pub(crate) use submission::LabSubmission;
 
-/// A built-in training exercise (a lab) in its first-edition format.
+/// A built-in training exercise (a lab), as rollproof 0.2 defined it.
 #[derive(Debug)]
 pub struct Lab {
     /// The lab's identifier. Its scenario is named `lab-` followed by this slug.
     pub slug: &'static str,
     /// The lab's short title.
     pub title: &'static str,
-    /// The matching part of the book's chapter, such as `Exercise 18.02`, or `beyond 18.02` for a lab that extends it.
+    /// The part of the book "The Kubernetes Workshop" that the lab corresponds to, such as `Exercise 18.02`, or `beyond
+    /// 18.02` for a lab that extends that exercise.
     pub chapter: &'static str,
     /// The estimated time for a student to finish the lab, in minutes.
     pub minutes: u32,
@@ -90,26 +90,26 @@ pub struct Question {
     pub answer: &'static str,
 }
 
-/// The first edition of all built-in labs in order, numbered from 1.
+/// All built-in labs as rollproof 0.2 defined them, in teaching order. The first is lab number 1.
 pub static CATALOG: &[&Lab] = &[
-    &of::why_ha::LAB,
-    &of::etcd_backup::LAB,
-    &of::drain::LAB,
-    &of::one_by_one::LAB,
-    &of::version_flow::LAB,
-    &of::workers::LAB,
-    &of::activity::LAB,
-    &of::two_nodes::LAB,
-    &of::termination::LAB,
-    &of::pre_stop::LAB,
-    &of::grace::LAB,
-    &of::probes::LAB,
-    &of::budget::LAB,
-    &of::capacity::LAB,
-    &of::skew::LAB,
-    &of::second_fault::LAB,
-    &of::counterexample::LAB,
-    &of::compare::LAB,
+    &exercises::why_ha::LAB,
+    &exercises::etcd_backup::LAB,
+    &exercises::drain::LAB,
+    &exercises::one_by_one::LAB,
+    &exercises::version_flow::LAB,
+    &exercises::workers::LAB,
+    &exercises::activity::LAB,
+    &exercises::two_nodes::LAB,
+    &exercises::termination::LAB,
+    &exercises::pre_stop::LAB,
+    &exercises::grace::LAB,
+    &exercises::probes::LAB,
+    &exercises::budget::LAB,
+    &exercises::capacity::LAB,
+    &exercises::skew::LAB,
+    &exercises::second_fault::LAB,
+    &exercises::counterexample::LAB,
+    &exercises::compare::LAB,
 ];
 
 /// Looks up a lab by its 1-based number.
@@ -130,6 +130,6 @@ pub fn of_text(text: &str) -> Option<(usize, &'static Lab)> {
 /// Returns the number and lab that a scenario with this `name` belongs to.
 pub fn of_plan(name: &str) -> Option<(usize, &'static Lab)> {
     let slug = name.strip_prefix("lab-")?;
-    let place = CATALOG.iter().position(|lab| lab.slug == slug)?;
-    Some((place + 1, CATALOG[place]))
+    let index = CATALOG.iter().position(|lab| lab.slug == slug)?;
+    Some((index + 1, CATALOG[index]))
 }

@@ -19,7 +19,8 @@ pub(crate) struct LabWithDefects {
 }
 
 impl LabWithDefects {
-    /// Converts first-edition labs, each given with its number and whether its solution passed.
+    /// Converts labs of the older [`Lab`] type. Each input is `((lab number, lab), whether its reference solution
+    /// passed)`.
     pub(crate) fn from_legacy_labs(labs_and_passed: &[((usize, &Lab), bool)]) -> Vec<LabWithDefects> {
         let convert = |((number, lab), passes): &((usize, &Lab), bool)| LabWithDefects {
             lab: lab.to_numbered_definition(*number),
@@ -86,10 +87,8 @@ fn starting_files_defect(lab: &LabDefinition, graded: Result<LabGrade, String>) 
         Ok(LabGrade::LockedItemsChanged(_) | LabGrade::Unanswered(_)) => None,
     };
     let expected = lab.violated_invariant.as_ref().filter(|expected| violated.as_ref() != Some(*expected))?;
-    Some(format!(
-        "the starting files should violate {expected}, but violate {}",
-        violated.as_deref().unwrap_or("nothing")
-    ))
+    let violated = violated.as_deref().unwrap_or("nothing");
+    Some(format!("the starting files should violate {expected}, but violate {violated}"))
 }
 
 /// Says why a submission does not pass, given its grade or the errors in its files.

@@ -5,7 +5,7 @@ use std::path::Path;
 use crate::base::Collect;
 use rollproof::fidelity::experiments::{self, CATALOG};
 use rollproof::fidelity::line::{Measurement, MeasurementError, MeasurementErrors, read};
-use rollproof::fidelity::report::FidelityReport as Found;
+use rollproof::fidelity::report::FidelityReport;
 use rollproof::fidelity::{self, FidelityError, FidelityOptions};
 use rollproof::report::safe::escaped;
 use rollproof::report::{fidelity_plot, fidelity_text, json};
@@ -38,29 +38,27 @@ pub(crate) fn run_fidelity_command(
         terminal.print_note(&escaped(&format!("skipped measurement at {}: {}", problem.place, problem.what)));
     }
     if cases.is_empty() {
-        return Err(Failure::Input(
-            "error: there are no measurements for the selected experiment\n  help: omit --only, or pass other files \
-             with --measured"
-                .to_owned(),
-        ));
+        let help = "omit --only, or pass other files with --measured";
+        return Err(Failure::with_help("there are no measurements for the selected experiment", help));
     }
     let progress = CountProgress::new("simulating", terminal.shows_progress());
     let jobs = options.jobs.unwrap_or_default() as usize;
-    let told = |done, of| progress.set_progress(done, of);
+    let on_progress = |done, total| progress.set_progress(done, total);
     let stop = Some(terminal.interrupt().flag());
-    let work = FidelityOptions { seeds: options.seeds, jobs, progress: &told, stop };
-    // Also reproduce the built-in published reports, but only if neither `--measured` nor `--only` is given.
-    let public = options.measured.is_empty() && options.only.is_none();
-    let found = fidelity::compare(&cases, public, work).map_err(simulation_error_to_cli_failure)?;
+    let fidelity_options = FidelityOptions { seeds: options.seeds, jobs, progress: &on_progress, stop };
+    // Check the simulator against its built-in published cases too, unless `--measured` or `--only` is given.
+    let includes_published_cases = options.measured.is_empty() && options.only.is_none();
+    let fidelity_report = fidelity::compare(&cases, includes_published_cases, fidelity_options)
+        .map_err(simulation_error_to_cli_failure)?;
     drop(progress);
     let written = OutputDir::create_subdir(&options.out, "fidelity").and_then(|folder| {
-        write_fidelity_files(&folder, &found)?;
-        terminal.print_note(&format!("written: {}", escaped(&folder.path().to_string_lossy())));
+        write_fidelity_files(&folder, &fidelity_report)?;
+        terminal.print_written_path(folder.path());
         Ok(())
     });
-    let page = |on: &Terminal| fidelity_text::render(&found, on.color_and_width());
-    result::print_result(args, terminal, &found, page, written)?;
-    Ok(match (found.fits, found.rows.judged) {
+    let page = |on: &Terminal| fidelity_text::render(&fidelity_report, on.color_and_width());
+    result::print_result(args, terminal, &fidelity_report, page, written)?;
+    Ok(match (fidelity_report.fits, fidelity_report.rows.judged) {
         (true, _) => Exit::Success,
         (false, 0) => Exit::Inconclusive,
         (false, _) => Exit::CheckFailed,
@@ -69,10 +67,10 @@ pub(crate) fn run_fidelity_command(
 
 /// Reads the measurements in `files`, or the built-in ones if `files` is empty.
 fn read_measurements(files: &[std::path::PathBuf]) -> Result<Vec<Measurement>, MeasurementErrors> {
-    let given = files.iter().map(|path| (path_lossy_string(path), read_file(path)));
-    let own = fidelity::bundled().map(|(name, text)| (name.to_owned(), Ok(text.to_owned())));
+    let given = files.iter().map(|path| (path.to_string_lossy().into_owned(), read_file(path)));
+    let bundled = fidelity::bundled().map(|(name, text)| (name.to_owned(), Ok(text.to_owned())));
     let texts: Vec<(String, Result<String, MeasurementError>)> =
-        if files.is_empty() { own.collect_vec() } else { given.collect_vec() };
+        if files.is_empty() { bundled.collect_vec() } else { given.collect_vec() };
     let (mut lines, mut problems) = (Vec::new(), Vec::new());
     for (name, text) in texts {
         match text.map_err(|problem| MeasurementErrors(vec![problem])).and_then(|text| read(&name, &text)) {
@@ -83,19 +81,9 @@ fn read_measurements(files: &[std::path::PathBuf]) -> Result<Vec<Measurement>, M
     if problems.is_empty() { Ok(lines) } else { Err(MeasurementErrors(problems)) }
 }
 
-fn path_lossy_string(path: &Path) -> String {
-    path.to_string_lossy().into_owned()
-}
-
 fn read_file(path: &Path) -> Result<String, MeasurementError> {
-    let problem = |what: String| {
-        MeasurementError::new(
-            &path_lossy_string(path),
-            what,
-            "pass a readable file of measurements, with one JSON object per line",
-        )
-    };
-    read_text(path).map_err(problem)
+    let help = "pass a readable file of measurements, with one JSON object per line";
+    read_text(path).map_err(|why| MeasurementError::new(&path.to_string_lossy(), why, help))
 }
 
 fn bad_measurement_failure(unreadable: &MeasurementErrors) -> Failure {
@@ -115,12 +103,9 @@ fn simulation_error_to_cli_failure(failed: FidelityError) -> Failure {
 }
 
 /// Writes the charts and reports. `result.json` comes last, so that it exists only if all other files do.
-fn write_fidelity_files(folder: &OutputDir, found: &Found) -> Result<(), Failure> {
-    let defect = |error: fidelity_plot::DrawError| Failure::Internal { message: error.to_string(), seed: None };
+fn write_fidelity_files(folder: &OutputDir, found: &FidelityReport) -> Result<(), Failure> {
     for family in &found.families {
-        let svg = fidelity_plot::svg(family).map_err(defect)?;
-        folder.write(&format!("{}.svg", family.name), svg.as_bytes())?;
-        folder.write(&format!("{}.png", family.name), &fidelity_plot::png(family).map_err(defect)?)?;
+        folder.write_chart(&family.name, &fidelity_plot::svg(family)?, &fidelity_plot::png(family)?)?;
     }
     folder.write("report.txt", fidelity_text::render(found, false).as_bytes())?;
     folder.write("result.json", json::render(found).as_bytes())

@@ -25,14 +25,11 @@ pub(crate) fn run_import_command(args: &Args, flags: &ImportArgs, terminal: &mut
         OutputFormat::Text => terminal.print(&imported.scenario)?,
         OutputFormat::Json => terminal.print(&json::render(&imported.json()))?,
     }
-    // Validate after printing: error locations refer to the printed text, which the user may want to fix.
-    match scenario::parse("<imported>", &imported.scenario, &[], None) {
-        Err(refused) => return Err(Failure::Input(format!("{refused:#}"))),
-        Ok(sound) if !sound.warnings.is_empty() => terminal.print_note(&format!("{:#}", sound.warnings)),
-        Ok(_) => {}
-    }
-    let doubtful = imported.counts.guessed + imported.counts.lost + imported.messages.len();
-    if flags.strict && doubtful > 0 {
+    // Validate the imported scenario only after printing it, so that the user can see the lines that errors refer to.
+    let parsed = scenario::parse("<imported>", &imported.scenario, &[], None);
+    terminal.print_warnings(&parsed.map_err(|error| Failure::Input(format!("{error:#}")))?);
+    let uncertain_count = imported.counts.guessed + imported.counts.lost + imported.messages.len();
+    if flags.strict && uncertain_count > 0 {
         terminal
             .print_note("--strict failed: the import has warnings, assumed values or fields that are not simulated");
         return Ok(Exit::CheckFailed);

@@ -85,14 +85,13 @@ fn plan_student_dir_setup(dir: PathBuf, lab: &LabDefinition) -> Result<StudentDi
         .extend((!lab.questions.is_empty()).then(|| (LAB_ANSWERS_FILE.to_owned(), blank_answers_file(&lab.questions))));
     missing
         .extend((!lab.is_first_edition).then(|| (LAB_ID_FILE.to_owned(), ClaimedLabIdentity::id_file_text_for(&lab))));
-    if is_resumed {
+    let has_same_readme =
+        || lab_folder::read_lab_file(&dir.join(README_FILE), "").ok().as_ref() == missing.get(README_FILE);
+    // If the student has already started this lab here, write only the files that are missing. An identical README
+    // shows this even if the `lab.id` file was deleted.
+    if is_resumed || has_same_readme() {
         missing.retain(|name, _| !path_is_taken(&dir.join(name)));
     } else {
-        // If only the `lab.id` file is missing, an unchanged README shows that the directory already holds this lab.
-        let readme = lab_folder::read_lab_file(&dir.join(README_FILE), "").ok();
-        if readme.as_ref() == missing.get(README_FILE) {
-            missing.retain(|name, _| !path_is_taken(&dir.join(name)));
-        }
         ensure_files_do_not_exist(&dir, &missing)?;
     }
     Ok(StudentDirSetup { dir, lab, is_resumed, missing_files: missing })
@@ -124,7 +123,7 @@ pub(super) fn export_builtin_lab(
     terminal: &mut Terminal,
 ) -> Result<(), Failure> {
     let mut files = builtin::files_of_lab(&lab_folder::builtin_lab_by_number(number)?.name).unwrap_or_default();
-    // Comment out the lab's `next` setting, which names a sibling lab folder that is not exported.
+    // Comment out `next` in the exported `lab.toml`, because it names another lab's folder, which is not exported.
     files.entry(LAB_SETTINGS_FILE.to_owned()).and_modify(|text| *text = text.replacen("\nnext = ", "\n# next = ", 1));
     ensure_files_do_not_exist(dir, &files)?;
     write_files(dir, &files)?;

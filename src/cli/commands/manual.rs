@@ -17,19 +17,15 @@ pub(crate) fn print_completion_script(shell: Shell, terminal: &mut Terminal) -> 
 }
 
 pub(crate) fn print_man_page(subcommand: Option<&str>, terminal: &mut Terminal) -> Result<Exit, Failure> {
-    let mut all = Args::command();
-    // Propagate the global options to the subcommands.
-    all.build();
+    let mut root_command = Args::command();
+    // clap's `build` copies the global options into each subcommand, so that their manual pages list them.
+    root_command.build();
     let command = match subcommand {
-        None => all,
-        Some(name) => match all.find_subcommand(name) {
-            Some(found) => found.clone(),
-            None => {
-                let names = all.get_subcommands().map(clap::Command::get_name).collect_vec();
-                let help = format!("valid commands: {}", names.join(", "));
-                return Err(Failure::unknown_name("command", name, &help));
-            }
-        },
+        None => root_command,
+        Some(name) => root_command.find_subcommand(name).cloned().ok_or_else(|| {
+            let names = root_command.get_subcommands().map(clap::Command::get_name).collect_vec();
+            Failure::unknown_name("command", name, &format!("valid commands: {}", names.join(", ")))
+        })?,
     };
     let mut page = Vec::new();
     Man::new(command).render(&mut page).map_err(|error| Failure::write_failed("<stdout>", &error))?;

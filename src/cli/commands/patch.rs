@@ -13,8 +13,8 @@ use rollproof::scenario::Scenario;
 
 use crate::cli::args::ScenarioArgs;
 use crate::cli::exit::{Failure, search_error_to_failure};
-use crate::cli::input::plan::{ImportedManifests, ScenarioSource};
-use crate::cli::storage::files::OutputDir;
+use crate::cli::input::source::{ImportedManifests, ScenarioSource};
+use crate::cli::storage::files::{OutputDir, parent_dir};
 
 /// If applying a patch takes more kubectl commands than this, the command that runs the patch's script is printed
 /// instead.
@@ -51,13 +51,15 @@ pub(crate) fn simulate_patched_manifests(
 ) -> Result<PatchVerdicts, Failure> {
     let imported = patch.import(&manifests.options).map_err(|it| patched_manifest_import_error(&it))?;
     let mut scenario_args = scenario_args.clone();
-    // Drop `--set` overrides of keys that the patch changes, because they describe the manifests before the patch.
-    let is_patched =
-        |set: &String| set.split_once('=').is_some_and(|(path, _)| patch.included.iter().any(|it| it == path.trim()));
-    scenario_args.overrides.retain(|set| !is_patched(set));
-    // Remove the `--accept` ids for now. Each names input that is not simulated, and would be an unknown id if the
-    // patch removes that input.
-    let accept = std::mem::take(&mut scenario_args.accept);
+    // Drop the `--set` overrides of keys that the manifest patch changes, because they would override the patched
+    // values.
+    let is_patched = |assignment: &String| {
+        assignment.split_once('=').is_some_and(|(path, _)| patch.included.iter().any(|it| it == path.trim()))
+    };
+    scenario_args.overrides.retain(|assignment| !is_patched(assignment));
+    // Set the `--accept` ids aside while the patched manifests are loaded. Each id names an unsimulated part of the
+    // manifests, and loading would reject it if the patch removed that part.
+    let accepted_ids = std::mem::take(&mut scenario_args.accept);
     let source = ScenarioSource::Manifests(Box::new(ImportedManifests {
         imported,
         files: Default::default(),
@@ -65,8 +67,8 @@ pub(crate) fn simulate_patched_manifests(
     }));
     let patched = source.scenario(&scenario_args).map_err(|it| patched_manifest_import_error(&it))?;
     let still_open = |id: &String| patched.gaps.iter().any(|gap| gap.id == *id);
-    let accept = accept.into_iter().filter(still_open).collect_vec();
-    let patched = patched.accepting(&accept).map_err(|it| patched_manifest_import_error(&it))?;
+    let accepted_ids = accepted_ids.into_iter().filter(still_open).collect_vec();
+    let patched = patched.accepting(&accepted_ids).map_err(|it| patched_manifest_import_error(&it))?;
     patch.verify(&patched, seeds, work).map_err(search_error_to_failure)
 }
 
@@ -80,7 +82,7 @@ pub(crate) fn write_folder_atomically(folder: &Path, files: &[(String, String)])
     fs::create_dir_all(parent).and_then(|()| fs::create_dir(&temporary)).map_err(|it| error(&it))?;
     let staging = OutputDir::from_path_unchecked(&temporary);
     let written = files.iter().try_for_each(|(name, text)| staging.write_new_file(name, text.as_bytes()));
-    // The rename never overwrites: it fails if a file or a non-empty directory has appeared at the destination.
+    // Move the finished temporary folder into place. This fails if a file or a non-empty directory is already there.
     written.and_then(|()| fs::rename(&temporary, parent.join(name)).map_err(|it| error(&it))).map_err(|failure| {
         let _ = fs::remove_dir_all(&temporary);
         if let Failure::Output { reason, .. } = &failure { error(reason) } else { failure }
@@ -123,12 +125,10 @@ pub(crate) fn instructions_to_apply_patch(
         return vec![procedure];
     }
     if scenario_args.sources.render && directory.is_some_and(|it| it.join("Chart.yaml").is_file()) {
-        // Helm charts are rendered with a placeholder release name, so the patch's object names would not match the
-        // real release.
-        return vec![PatchProcedure::new(
-            "Copy the changes into the chart's values or templates, and run `helm upgrade`.",
-            Vec::new(),
-        )];
+        // Give manual instructions for a Helm chart. It was rendered with a placeholder release name, so the object
+        // names in the generated patch would not match the real release.
+        let instruction = "Copy the changes into the chart's values or templates, and run `helm upgrade`.";
+        return vec![PatchProcedure::new(instruction, Vec::new())];
     }
     match steps_to_create_kustomization(patch.sources(), folder) {
         Some(procedure) => {
@@ -144,17 +144,14 @@ pub(crate) fn instructions_to_apply_patch(
 /// Returns the parent directory if `path` is a kustomization file or `Chart.yaml`, and `path` itself in all other
 /// cases.
 fn kustomization_or_chart_dir(path: &Path) -> &Path {
-    match path
-        .parent()
-        .filter(|_| KUSTOMIZATION_FILE_NAMES.iter().chain(&["Chart.yaml"]).any(|name| path.ends_with(name)))
-    {
-        Some(parent) if parent.as_os_str().is_empty() => Path::new("."),
-        parent => parent.unwrap_or(path),
-    }
+    let is_root_file = KUSTOMIZATION_FILE_NAMES.iter().chain(&["Chart.yaml"]).any(|name| path.ends_with(name));
+    if is_root_file { parent_dir(path) } else { path }
 }
 
-/// Returns the steps that add the patch to the kustomization in `directory`. The steps create a new overlay instead if
-/// the patch was computed from the rendered output and would have a different effect inside the kustomization.
+/// Returns the commands that add the kustomize component in `patch_dir` to the kustomization in `directory`.
+///
+/// If the component was computed from rendered manifests (`is_rendered`) and the kustomization could override it, the
+/// commands create a new overlay instead.
 fn steps_to_patch_kustomization(directory: &Path, patch_dir: &Path, is_rendered: bool) -> Option<PatchProcedure> {
     let text = KUSTOMIZATION_FILE_NAMES.iter().find_map(|name| fs::read_to_string(directory.join(name)).ok())?;
     let overrides = |line: &str| {
@@ -169,10 +166,8 @@ fn steps_to_patch_kustomization(directory: &Path, patch_dir: &Path, is_rendered:
     };
     if !(is_rendered && text.lines().any(overrides)) {
         let enter = (directory != Path::new(".")).then(|| command_words("cd", [directory]));
-        return Some(PatchProcedure::new(
-            "Add the patch to your kustomization, and apply it:",
-            enter.into_iter().chain(add(&base)).collect_vec(),
-        ));
+        let commands = enter.into_iter().chain(add(&base)).collect_vec();
+        return Some(PatchProcedure::new("Add the patch to your kustomization, and apply it:", commands));
     }
     let name = base.file_name()?.to_string_lossy();
     let mut overlays = (1..).map(|number| base.with_file_name(format!("{name}-patched{}", "-new".repeat(number - 1))));
@@ -191,10 +186,11 @@ fn steps_to_patch_kustomization(directory: &Path, patch_dir: &Path, is_rendered:
 /// Returns the steps that create a kustomization in the working directory. `None` if one exists already, if there are
 /// too many files to list, or if kustomize could not load all the files from there.
 fn steps_to_create_kustomization(sources: &[String], patch_dir: &Path) -> Option<PatchProcedure> {
-    let here = Path::new(".").canonicalize().ok()?;
+    let current_dir = Path::new(".").canonicalize().ok()?;
     let local = |name: &String| {
-        let path = Path::new(name).canonicalize().ok()?.strip_prefix(&here).ok()?.to_str()?.to_owned();
-        // kustomize's `--resources` takes a comma-separated list of patterns, so reject paths with commas or wildcards.
+        let path = Path::new(name).canonicalize().ok()?.strip_prefix(&current_dir).ok()?.to_str()?.to_owned();
+        // Reject a path with commas or wildcards, because `kustomize create --resources` takes a comma-separated list
+        // of glob patterns.
         (!path.contains([',', '*', '?', '['])).then_some(path)
     };
     if sources.len() > MAX_FILES_IN_PRINTED_COMMAND
@@ -205,7 +201,7 @@ fn steps_to_create_kustomization(sources: &[String], patch_dir: &Path) -> Option
     let resources = sources.iter().map(local).collect::<Option<Vec<_>>>()?.join(",");
     let commands = vec![
         command_words("kustomize create --resources", [Path::new(&resources)]),
-        command_words("kustomize edit add component", [&relative_path(&patch_dir.canonicalize().ok()?, &here)]),
+        command_words("kustomize edit add component", [&relative_path(&patch_dir.canonicalize().ok()?, &current_dir)]),
         command_words("kubectl apply -k .", []),
     ];
     Some(PatchProcedure::new("Apply your manifests with the patch:", commands))

@@ -15,7 +15,7 @@ use rollproof::prove::{
 };
 use rollproof::report::formats::{self, RenderedResult, ResultOrigin};
 use rollproof::report::safe::escaped;
-use rollproof::report::sweep_plot::{DrawError, SweepCharts};
+use rollproof::report::sweep_plot::SweepCharts;
 use rollproof::report::text::Style;
 use rollproof::report::{json, prove_text, quiet_plot, risk_plot};
 use rollproof::scenario::{self, Scenario};
@@ -24,15 +24,15 @@ use serde_json::json;
 
 use super::advise;
 use crate::cli::args::{Args, OutputFormat, ProveArgs};
-use crate::cli::exit::{Exit, Failure};
-use crate::cli::input::plan::{self, load_scenario};
+use crate::cli::exit::{Exit, Failure, unknown_name_help};
+use crate::cli::input::source::{self, load_scenario};
 use crate::cli::output::progress::StageProgress;
 use crate::cli::output::result;
 use crate::cli::output::stages::{ProofProgressTotals, RefutationNotifyingJournal};
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::{OutputDir, write_extra_formats};
 use crate::cli::storage::journal::{FileJournal, StoredRunBatch};
-use crate::cli::storage::shard::{self, MergedShards};
+use crate::cli::storage::shard::{self, MergedShards, ResumableSearch};
 use crate::cli::storage::{baseline, index};
 
 const COUNTEREXAMPLE_FILE: &str = "counterexample.toml";
@@ -40,70 +40,61 @@ const COUNTEREXAMPLE_FILE: &str = "counterexample.toml";
 /// How often a running `rollproof prove` checks its wall-clock time budget and the Ctrl-C flag.
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-pub(crate) fn run_prove_command(args: &Args, options: &ProveArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
-    run_prove_with_shard_results(args, options, None, terminal)
-}
-
 /// Runs `rollproof prove`, reusing the runs in `merged_shards`, which separate `--shard` processes computed.
-pub(crate) fn run_prove_with_shard_results(
+pub(crate) fn run_prove_command(
     args: &Args,
     options: &ProveArgs,
     merged_shards: Option<MergedShards<StoredRunBatch>>,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
-    let ask = proof_request_from_flags(options)?;
-    let plan = match &merged_shards {
+    let prove_options = proof_request_from_flags(options)?;
+    let scenario = match &merged_shards {
         Some(merged_shards) => merged_shards.base_scenario_and_variants()?.0,
-        None => load_scenario(&options.plan, terminal)?,
+        None => load_scenario(&options.input, terminal)?,
     };
-    if !plan.warnings.is_empty() {
-        terminal.print_note(&format!("{:#}", plan.warnings));
-    }
-    baseline::check_baseline_usable(options, &plan, &ask)?;
-    let question = proof_identity_json(&plan, &ask, search_mode_from_flags(options));
-    // Disable screening with a sample of the faults: a baseline must list every failure, and shards are meant to split
-    // a full search.
-    let is_full = options.full_search || options.baseline.is_some() || merged_shards.is_some();
-    let screening = if is_full { FaultSampleScreening::Disabled } else { FaultSampleScreening::Allowed };
-    let found = merged_shards.map(|merged_shards| merged_shards.into_results(&question, terminal)).transpose()?;
-    let name = format!("prove-{}", &blake3::hash(question.as_bytes()).to_hex()[..8]);
-    let name = shard::dir_name_with_shard_suffix(name, options.shard);
-    let folder = OutputDir::create_for_proof_or_comparison(&options.out, &plan.name, &plan.hash, &name);
-    let mut journal = FileJournal::open(folder.as_ref().map(OutputDir::path), &question, options.shard.is_some())?;
-    result::warn_if_result_unwritable(terminal, journal.ensure_writes_succeeded());
-    journal.set_shard_results(found.unwrap_or_default());
-    if journal.restored_entry_count() > 0 {
-        terminal.print_note(&format!(
-            "resuming an earlier proof; batches of runs already completed: {}",
-            journal.restored_entry_count()
-        ));
-    }
+    terminal.print_warnings(&scenario);
+    baseline::check_baseline_usable(options, &scenario, &prove_options)?;
+    // Search all faults instead of trying a sample first if `--full-search`, `--baseline` or `--shard` results are
+    // used. A baseline must list every failure, and shards split a full search.
+    let is_full_search = options.full_search || options.baseline.is_some() || merged_shards.is_some();
+    let screening = if is_full_search { FaultSampleScreening::Disabled } else { FaultSampleScreening::Allowed };
+    let search = ResumableSearch {
+        command: "prove",
+        request_key: &proof_identity_json(&scenario, &prove_options, search_mode_from_flags(options)),
+        scenario: &scenario,
+        out: &options.out,
+        shard: options.shard,
+        resume_note: "resuming an earlier proof; batches of runs already completed",
+    };
+    let (folder, mut journal) = search.open(merged_shards, terminal)?;
     let folder = folder.and_then(|folder| {
-        folder.write(plan::SAVED_SCENARIO_FILE, scenario::document(&plan).as_bytes()).map(|()| folder)
+        folder.write(source::SAVED_SCENARIO_FILE, scenario::document(&scenario).as_bytes()).map(|()| folder)
     });
-    let mut proof = run_proof_search(&plan, &ask, options, screening, terminal, &mut journal)?;
+    let mut proof = run_proof_search(&scenario, &prove_options, options, screening, terminal, &mut journal)?;
     if let Some(part) = options.shard {
-        let words = prove_command_line(&plan::input_and_override_args(&options.plan), options);
+        let words = prove_command_line(&source::input_and_override_args(&options.input), options);
         let done = format!("{} batches of runs", proof.batches.len());
-        return shard::finish_shard(&folder?, &shard::ShardMetadata::new(part, words, &[&plan]), &done, terminal);
+        return shard::finish_shard(&folder?, &shard::ShardMetadata::new(part, words, &[&scenario]), &done, terminal);
     }
     if let Some(mtbf) = options.mtbf {
         proof.risks.assume(FailureRate::MtbfS(mtbf.as_secs_f64()));
     }
-    // Suggest fixes only if the failing run had no injected faults, because a fix would otherwise depend on the fault.
-    if let Some(found) = proof.counterexample.as_ref().filter(|found| found.faults == 0) {
+    // Suggest fixes only for a counterexample without injected faults, because a fix would otherwise depend on the
+    // fault.
+    if let Some(counterexample) = proof.counterexample.as_ref().filter(|counterexample| counterexample.faults == 0) {
         let tally = &proof.stages[0].tally;
-        let of_one = tally.events / tally.runs.max(1);
-        proof.next = advise::suggest_fixes(&plan, found.plans_own.seed, of_one, terminal);
+        let events_per_run = tally.events / tally.runs.max(1);
+        proof.next = advise::suggest_fixes(&scenario, counterexample.plans_own.seed, events_per_run, terminal);
     }
     let written = journal
         .ensure_writes_succeeded()
         .and(folder)
-        .and_then(|folder| write_result_dir(&folder, &plan, &ask, options, &proof, terminal));
+        .and_then(|folder| write_result_dir(&folder, &scenario, &prove_options, options, &proof, terminal));
     let style = Style { color: terminal.uses_color(), command: written.clone().unwrap_or_default() };
-    let judge = if options.update_baseline { baseline::update_baseline } else { baseline::compare_with_baseline };
-    let judged = written.and_then(|_| options.baseline.as_ref().map(|file| judge(file, &proof)).transpose());
-    let page = |on: &Terminal| prove_text::render_within(&proof, &style, on.columns().unwrap_or(80));
+    let apply_baseline =
+        if options.update_baseline { baseline::update_baseline } else { baseline::compare_with_baseline };
+    let judged = written.and_then(|_| options.baseline.as_ref().map(|file| apply_baseline(file, &proof)).transpose());
+    let page = |on: &Terminal| prove_text::render_within(&proof, &style, on.color_and_width().columns);
     result::print_result(args, terminal, &proof, page, judged.as_ref().map(drop).map_err(Failure::clone))?;
     let Some(judged) = judged? else { return Ok(proof.verdict.into()) };
     for line in &judged.lines {
@@ -125,40 +116,37 @@ fn write_result_dir(
     terminal: &Terminal,
 ) -> Result<Vec<String>, Failure> {
     folder.write("certificate.json", json::render(&CertificateFile::new(scenario, request, proof)).as_bytes())?;
-    let words = plan::scenario_args_to_reproduce(&options.plan, folder);
+    let words = source::scenario_args_to_reproduce(&options.input, folder);
     let origin = ResultOrigin {
-        path: &plan::scenario_path_for_reports(&options.plan, folder),
+        path: &source::scenario_path_for_reports(&options.input, folder),
         command: &formats::reproduce(&prove_command_line(&words, options)),
     };
     write_extra_formats(folder, &options.write, RenderedResult::Proof(proof), origin)?;
     let plain = Style { color: false, command: replay_command(folder, proof) };
     write_proof_reports(folder, proof, &plain)?;
     index::update_results_index(&options.out)?;
-    terminal.print_note(&format!("written: {}", escaped(&folder.path().to_string_lossy())));
+    terminal.print_written_path(folder.path());
     Ok(plain.command)
 }
 
-fn unknown_name_failure(error: &dyn std::fmt::Display, suggestion: Option<&str>, list_category: &str) -> Failure {
-    let help = suggestion.map_or_else(
-        || format!("run `rollproof list {list_category}` to see the valid names"),
-        |name| format!("did you mean `{name}`?"),
-    );
-    Failure::Input(format!("error: {}\n  help: {help}", escaped(&error.to_string())))
+fn unknown_name_failure(error: &dyn std::fmt::Display, nearest: Option<&str>, list_command: &str) -> Failure {
+    Failure::with_help(&escaped(&error.to_string()), &unknown_name_help(nearest, list_command))
 }
 
 /// Resolves the values of `--kinds`, each a fault kind or a named set of them, to fault kinds.
 pub(crate) fn parse_fault_kinds(names: &[String]) -> Result<Vec<&'static FaultEntry>, Failure> {
-    ask::kinds(names).map_err(|error| unknown_name_failure(&error, error.nearest, "faults"))
+    ask::kinds(names).map_err(|error| unknown_name_failure(&error, error.nearest, "rollproof list faults"))
 }
 
 /// Resolves the names of `--invariants`. `None` if none is given, which selects those in the scenario's pass criteria.
 pub(crate) fn parse_invariant_names(names: &[String]) -> Result<Option<Vec<&'static str>>, Failure> {
-    let laws = ask::laws(names).map_err(|error| unknown_name_failure(&error, error.nearest, "invariants"))?;
+    let laws =
+        ask::laws(names).map_err(|error| unknown_name_failure(&error, error.nearest, "rollproof list invariants"))?;
     Ok((!laws.is_empty()).then_some(laws))
 }
 
 fn proof_request_from_flags(options: &ProveArgs) -> Result<ProveOptions, Failure> {
-    let ask = ProveOptions {
+    let prove_options = ProveOptions {
         faults: options.faults,
         kinds: parse_fault_kinds(&options.kinds)?,
         laws: parse_invariant_names(&options.laws)?,
@@ -168,9 +156,9 @@ fn proof_request_from_flags(options: &ProveArgs) -> Result<ProveOptions, Failure
         statics: !options.no_static,
         faults_per_hour: options.faults_per_hour,
     };
-    match ask.mistake() {
+    match prove_options.mistake() {
         Some(mistake) => Err(Failure::Input(format!("error: {mistake}"))),
-        None => Ok(ask),
+        None => Ok(prove_options),
     }
 }
 
@@ -217,33 +205,36 @@ fn run_proof_search(
 ) -> Result<Proof, Failure> {
     let progress = StageProgress::new(terminal.shows_progress());
     let stages = ProofProgressTotals::for_proof(request);
-    let told = |what: &str, done, of| {
-        let (what, done, of) = stages.progress_with_expected_run_total(what, done, of);
-        progress.set_stage_progress(what, done, of);
+    let on_progress = |stage_name: &str, done, total| {
+        let (stage_name, done, total) = stages.progress_with_expected_run_total(stage_name, done, total);
+        progress.set_stage_progress(stage_name, done, total);
     };
     let journal = &mut RefutationNotifyingJournal { journal, progress_bar: &progress };
-    let (begun, interrupt) = (Instant::now(), terminal.interrupt());
-    let over = || !interrupt.is_set() && options.time_budget.is_some_and(|budget| begun.elapsed() >= budget);
+    let (started_at, interrupt) = (Instant::now(), terminal.interrupt());
+    let is_over_budget =
+        || !interrupt.is_set() && options.time_budget.is_some_and(|budget| started_at.elapsed() >= budget);
     let jobs = options.jobs.unwrap_or_default() as usize;
     let (stop, done) = (AtomicBool::new(false), AtomicBool::new(false));
     std::thread::scope(|scope| {
-        // Simulation runs poll a single stop flag. This thread sets it on Ctrl-C or when the wall-clock budget expires.
+        // Start a thread that sets `stop` on Ctrl-C or when the wall-clock time budget ends. Simulations poll only that
+        // flag.
         scope.spawn(|| {
             while !done.load(Ordering::Relaxed) {
-                stop.fetch_or(interrupt.is_set() || over(), Ordering::Relaxed);
+                stop.fetch_or(interrupt.is_set() || is_over_budget(), Ordering::Relaxed);
                 std::thread::sleep(STOP_POLL_INTERVAL);
             }
         });
         let _watched = SetOnDrop(&done);
-        let mut work = ExecOptions { jobs, progress: &told, stop: &stop, over: &over, journal };
-        scenario.prove_with_exec_options(request, search_mode_from_flags(options), screening, &mut work).map_err(
-            |error| match error {
+        let mut exec_options =
+            ExecOptions { jobs, progress: &on_progress, stop: &stop, over: &is_over_budget, journal };
+        scenario
+            .prove_with_exec_options(request, search_mode_from_flags(options), screening, &mut exec_options)
+            .map_err(|error| match error {
                 SearchError::Failed(SearchFailure::Stopped) => {
                     Failure::Interrupted("progress is saved; run the same command again to resume the proof".to_owned())
                 }
                 SearchError::Failed(_) | SearchError::Mistaken(_) => error.into(),
-            },
-        )
+            })
     })
 }
 
@@ -288,18 +279,14 @@ fn write_proof_reports(folder: &OutputDir, proof: &Proof, style: &Style) -> Resu
         folder.write(COUNTEREXAMPLE_FILE, found.scenario.as_bytes())?;
     }
     folder.write("report.txt", prove_text::render(proof, style).as_bytes())?;
-    let defect = |error: DrawError| Failure::Internal { message: error.to_string(), seed: None };
     if !proof.quiet_day.is_empty() {
-        folder.write("ordinary-day.svg", quiet_plot::svg(proof).map_err(defect)?.as_bytes())?;
-        folder.write("ordinary-day.png", &quiet_plot::png(proof).map_err(defect)?)?;
+        folder.write_chart("ordinary-day", &quiet_plot::svg(proof)?, &quiet_plot::png(proof)?)?;
     }
     if risk_plot::has_marks(proof) {
-        folder.write("risk.svg", risk_plot::svg(proof).map_err(defect)?.as_bytes())?;
-        folder.write("risk.png", &risk_plot::png(proof).map_err(defect)?)?;
+        folder.write_chart("risk", &risk_plot::svg(proof)?, &risk_plot::png(proof)?)?;
     }
     if let Some(pictures) = SweepCharts::of_proof(proof) {
-        folder.write("sweep.svg", pictures.svg().map_err(defect)?.as_bytes())?;
-        folder.write("sweep.png", &pictures.png().map_err(defect)?)?;
+        folder.write_chart("sweep", &pictures.svg()?, &pictures.png()?)?;
     }
     folder.write("result.json", json::render(proof).as_bytes())
 }

@@ -23,10 +23,9 @@ const RUN_LAB_START_HINT: &str = "run `rollproof lab start N DIR` to create the 
 #[serde(deny_unknown_fields)]
 pub(crate) struct ClaimedLabIdentity {
     pub(crate) lab: String,
-    /// The teacher's lab folder that the directory was started from. `None` for a built-in lab.
+    /// The folder of the teacher's lab that `rollproof lab start` copied for the student. `None` for a built-in lab.
     pub(crate) folder: Option<PathBuf>,
-    /// Whether the lab was identified by its scenario's name, because the directory has no `lab.id` file (release 0.2
-    /// or earlier).
+    /// True if the student's directory has no `lab.id` file, because rollproof 0.2 or earlier created it.
     #[serde(skip)]
     is_first_edition: bool,
 }
@@ -58,15 +57,16 @@ impl ClaimedLabIdentity {
         format!("# Tells `rollproof lab check` which lab this directory holds. Do not edit.\n{keys}")
     }
 
-    /// Returns the built-in lab that the student's directory identifies, in the version that the directory was created
-    /// from. `None` for a teacher's own lab or an unknown name.
+    /// Returns the definition of the built-in lab that the student's directory names. A directory from rollproof 0.2 or
+    /// earlier may get that release's definition. `None` for a teacher's own lab or an unknown name.
     pub(crate) fn builtin_lab_definition(&self) -> Option<LabDefinition> {
         let current = builtin::find_lab_by_name(&self.lab).filter(|_| self.folder.is_none())?;
         let number = current.number?;
         match lab::find(number).filter(|_| self.is_first_edition) {
-            // Use the lab exercise's older definition only if its starting scenario differs from the current one.
-            Some(first) if current.starting_files.get(SCENARIO_FILE).is_none_or(|start| start != first.start) => {
-                Some(first.to_numbered_definition(number))
+            // Use the lab's definition from rollproof 0.2 only if the scenario that students start from has changed
+            // since.
+            Some(old_lab) if current.starting_files.get(SCENARIO_FILE).is_none_or(|start| start != old_lab.start) => {
+                Some(old_lab.to_numbered_definition(number))
             }
             Some(_) | None => Some(current.clone()),
         }
@@ -111,16 +111,13 @@ pub(crate) fn lab_named_in_dir(dir: &Path) -> Result<LabDefinition, Failure> {
 pub(crate) fn unidentified_lab_failure(dir: &Path) -> Failure {
     let path = dir.join(SCENARIO_FILE);
     match read_student_file(dir, SCENARIO_FILE) {
-        Ok(text) => lab::answer_syntax_errors(&path.to_string_lossy(), &text).map_or_else(
-            || {
-                path_error(
-                    &path,
-                    "does not match any lab",
-                    &format!("restore its `name` or {LAB_ID_FILE}, or pass --lab"),
-                )
-            },
-            Failure::Input,
-        ),
+        Ok(text) => match lab::answer_syntax_errors(&path.to_string_lossy(), &text) {
+            Some(syntax_errors) => Failure::Input(syntax_errors),
+            None => {
+                let help = format!("restore its `name` or {LAB_ID_FILE}, or pass --lab");
+                path_error(&path, "does not match any lab", &help)
+            }
+        },
         Err(failure) if path.exists() || find_misnamed_file(dir, SCENARIO_FILE).is_some() => failure,
         Err(_) => path_error(dir, &format!("is not a lab directory: it has no {LAB_ID_FILE}"), RUN_LAB_START_HINT),
     }
@@ -150,11 +147,8 @@ pub(crate) fn find_misnamed_file(dir: &Path, expected_name: &str) -> Option<Stri
         return None;
     }
     let lowercase = expected_name.to_lowercase();
-    sorted_visible_paths(dir)
-        .ok()?
-        .iter()
-        .map(|path| file_name(path))
-        .find(|other| other.to_lowercase().starts_with(&lowercase))
+    let paths = sorted_visible_paths(dir).ok()?;
+    paths.iter().map(|path| file_name(path)).find(|other| other.to_lowercase().starts_with(&lowercase))
 }
 
 /// The names of the manifests and scripts in the directory that are not part of the lab, and so are not graded.

@@ -3,12 +3,14 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-/// The minimum elapsed time and number of completed items needed to estimate the remaining time.
-const MIN_TIME_AND_ITEMS_FOR_ETA: (Duration, u64) = (Duration::from_secs(3), 16);
+/// The remaining time is estimated only from a period of at least this length.
+const MIN_TIME_FOR_ETA: Duration = Duration::from_secs(3);
+/// The remaining time is estimated only from a period in which at least this many items were completed.
+const MIN_ITEMS_FOR_ETA: u64 = 16;
 
-/// Estimates the remaining time from samples of elapsed time and completed items.
+/// Estimates the remaining time of a task from samples of its elapsed time and completed items.
 ///
-/// Only the later half of the elapsed time counts, because early work may be slower, or restored from a journal.
+/// Only the later half of the elapsed time counts, because early items may be slower, or loaded from saved results.
 #[derive(Debug, Default)]
 pub(crate) struct EtaEstimator {
     /// Samples of elapsed time and completed items. The oldest is from about half of the elapsed time.
@@ -19,9 +21,9 @@ pub(crate) struct EtaEstimator {
 impl EtaEstimator {
     pub(crate) fn record(&mut self, elapsed: Duration, done: u64) {
         self.latest_sample = (elapsed, done);
-        // Space the samples geometrically, so that a few dozen cover any duration.
-        if self.samples.back().is_none_or(|(last, _)| elapsed >= *last + *last / 32 + MIN_TIME_AND_ITEMS_FOR_ETA.0 / 32)
-        {
+        // Store a sample only after the elapsed time has grown by about 1/32, so that a few dozen samples cover any
+        // duration.
+        if self.samples.back().is_none_or(|(last, _)| elapsed >= *last + *last / 32 + MIN_TIME_FOR_ETA / 32) {
             self.samples.push_back(self.latest_sample);
         }
         while self.samples.get(1).is_some_and(|(next, _)| *next <= elapsed / 2) {
@@ -32,10 +34,12 @@ impl EtaEstimator {
     /// The estimated time until `total` items are complete. `None` if there is too little data or nothing remains.
     pub(crate) fn time_left(&self, total: u64) -> Option<Duration> {
         let (since, before) = self.samples.front()?;
-        let (time, made) = (self.latest_sample.0.checked_sub(*since)?, self.latest_sample.1.checked_sub(*before)?);
-        let rest = total.checked_sub(self.latest_sample.1)?;
-        let tells = time >= MIN_TIME_AND_ITEMS_FOR_ETA.0 && made >= MIN_TIME_AND_ITEMS_FOR_ETA.1 && rest > 0;
-        tells.then(|| Duration::from_secs_f64((time.as_secs_f64() * rest as f64 / made as f64).min(1e9)))
+        let (time, items_done) =
+            (self.latest_sample.0.checked_sub(*since)?, self.latest_sample.1.checked_sub(*before)?);
+        let items_left = total.checked_sub(self.latest_sample.1)?;
+        let has_enough_data = time >= MIN_TIME_FOR_ETA && items_done >= MIN_ITEMS_FOR_ETA && items_left > 0;
+        has_enough_data
+            .then(|| Duration::from_secs_f64((time.as_secs_f64() * items_left as f64 / items_done as f64).min(1e9)))
     }
 }
 
@@ -43,11 +47,12 @@ impl EtaEstimator {
 mod tests {
     use super::*;
 
-    /// The estimated seconds left after these samples of elapsed seconds and completed items.
+    /// Feeds `(elapsed seconds, completed items)` samples to an `EtaEstimator`, and returns its estimate of the seconds
+    /// left.
     fn estimated_seconds_left(samples: impl IntoIterator<Item = (u64, u64)>, total: u64) -> Option<u64> {
-        let mut pace = EtaEstimator::default();
-        samples.into_iter().for_each(|(second, done)| pace.record(Duration::from_secs(second), done));
-        pace.time_left(total).map(|left| left.as_secs())
+        let mut estimator = EtaEstimator::default();
+        samples.into_iter().for_each(|(second, done)| estimator.record(Duration::from_secs(second), done));
+        estimator.time_left(total).map(|left| left.as_secs())
     }
 
     #[test]

@@ -1,7 +1,8 @@
-//! A journal file of a proof's completed batches or a comparison's completed runs, for resuming after an interruption.
+//! Saves the completed simulation runs of `prove` and `compare` in a file, so that an interrupted command can resume.
 //!
-//! The first line identifies the request; a different request starts a new journal. Each further line is a checksum
-//! followed by one batch or run. A truncated or corrupt line is dropped, along with everything after it.
+//! The first line identifies the command and its options; a different command starts a new file. Each further line is a
+//! checksum followed by one run (`compare`) or one batch of runs (`prove`). A truncated or corrupt line is dropped,
+//! along with everything after it.
 
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
@@ -14,16 +15,18 @@ use rollproof::prove::{Journal, Violations};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::files::reject_symlink;
 use crate::cli::exit::{Failure, JOURNAL_FILE};
 
 /// An append-only file of completed simulation runs, from which an interrupted `prove` or `compare` resumes.
 pub(crate) struct FileJournal<T> {
     completed: BTreeMap<String, T>,
-    /// Results that other processes (shards) computed and that are being merged, by name.
+    /// The results that separate `--shard` processes computed, keyed by the name of the run or batch of runs.
     shard_results: BTreeMap<String, T>,
-    /// The open file, or the error that stopped writes to it. After an error, the search continues without saving runs.
+    /// The open journal file and its path, or the error that stopped writes to it. After an error, simulation continues
+    /// without saving its runs.
     file: Result<(File, PathBuf), Failure>,
-    /// Whether a write error is fatal. True for a `--shard` process, whose only output is this file.
+    /// Whether failing to write the journal file is fatal. True for a `--shard` process, which has no other output.
     must_be_writable: bool,
 }
 
@@ -40,12 +43,7 @@ impl<T: DeserializeOwned + Serialize> FileJournal<T> {
         let mut known = BTreeMap::new();
         let file = folder.map_err(Failure::clone).and_then(|folder| {
             let path = folder.join(JOURNAL_FILE);
-            if path.is_symlink() {
-                return Err(Failure::write_failed(
-                    path,
-                    &"the path is a symbolic link, which rollproof does not follow",
-                ));
-            }
+            reject_symlink(&path)?;
             let valid_len;
             (known, valid_len) = parse_journal(&std::fs::read_to_string(&path).unwrap_or_default(), request_key);
             let file = open_journal_truncated(&path, valid_len, request_key)
@@ -81,7 +79,7 @@ impl<T: DeserializeOwned + Serialize> FileJournal<T> {
         self.shard_results = shard_results;
     }
 
-    /// The number of batches or runs that the file held when it was opened.
+    /// The number of saved results (single runs or batches of runs) that were read when the journal file was opened.
     pub(crate) fn restored_entry_count(&self) -> usize {
         self.completed.len()
     }
@@ -117,16 +115,14 @@ fn parse_journal<T: DeserializeOwned>(text: &str, request: &str) -> (BTreeMap<St
 }
 
 fn parse_journal_line<T: DeserializeOwned>(line: &str) -> Option<(String, T)> {
-    let (sum, text) = line.split_once(' ')?;
-    (sum == fnv1a_checksum(text)).then_some(())?;
+    let (checksum, text) = line.split_once(' ')?;
+    (checksum == fnv1a_checksum(text)).then_some(())?;
     serde_json::from_str(text).ok()
 }
 
 fn fnv1a_checksum(text: &str) -> String {
-    format!(
-        "{:08x}",
-        text.bytes().fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))
-    )
+    let hash = text.bytes().fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
+    format!("{hash:08x}")
 }
 
 fn append_journal_entry(mut file: &File, name: &str, entry: &impl Serialize) -> std::io::Result<()> {
@@ -156,13 +152,14 @@ pub(crate) struct StoredRunBatch {
 
 impl Journal for FileJournal<StoredRunBatch> {
     fn known(&self, batch: &str) -> Option<RunTotals> {
-        let joined = || {
+        let import_from_shard = || {
             let stored = self.shard_results.get(batch)?;
-            // Ignore a failed write, because the `--shard` process that computed these results has its own copy.
+            // Copy the `--shard` process's result into this journal file. A failed write is harmless, as the original
+            // remains.
             let _ = self.file.as_ref().map(|(file, _)| append_journal_entry(file, batch, stored));
             Some(stored)
         };
-        self.completed.get(batch).or_else(joined).map(|stored| stored.tally.clone())
+        self.completed.get(batch).or_else(import_from_shard).map(|stored| stored.tally.clone())
     }
 
     fn keep(&mut self, batch: &str, tally: &RunTotals) -> Result<(), String> {

@@ -1,22 +1,20 @@
 //! Bar chart of the time at risk of dropping requests that each fault kind causes, without and during the upgrade.
 
 pub use super::canvas::DrawError;
-use super::canvas::{Align, Canvas, truncate_to};
+use super::canvas::{Align, CHART_WIDTH_PX, CONTENT_LEFT_PX, Canvas, LABEL_FONT_PX, SMALL_FONT_PX, truncate_to};
 use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{BLUE, PANEL_COLOR, TEXT_COLOR, VERMILLION};
 use crate::prove::Proof;
 use crate::prove::report::ControlRunComparison;
-use crate::report::charts::panels::{LABEL_FONT_PX, SMALL_FONT_PX};
 use crate::report::figures::format_duration;
 
-const CHART_WIDTH_PX: i32 = 1200;
 const PLOT_LEFT_PX: i32 = 330;
 const PLOT_RIGHT_PX: i32 = 1040;
 const PLOT_TOP_PX: i32 = 100;
 const FAULT_ROW_HEIGHT_PX: i32 = 44;
 const BAR_HEIGHT_PX: i32 = 13;
 
-/// Renders the chart as SVG.
+/// Renders an SVG bar chart of how long each fault kind puts requests at risk, without and during the upgrade.
 ///
 /// # Errors
 /// Fails only because of a bug: the fonts and the output are in memory.
@@ -24,7 +22,7 @@ pub fn svg(proof: &Proof) -> Result<String, DrawError> {
     draw_risk_bar_chart(proof).svg()
 }
 
-/// Renders the chart as a PNG that is 1200 pixels wide.
+/// Renders the same bar chart as [`svg`], as a PNG that is 1200 pixels wide.
 ///
 /// # Errors
 /// Fails only because of a bug: the fonts and the output are in memory.
@@ -34,44 +32,36 @@ pub fn png(proof: &Proof) -> Result<Vec<u8>, DrawError> {
 
 fn draw_risk_bar_chart(proof: &Proof) -> Canvas {
     let rows = &proof.quiet_day;
-    let mut canvas = Canvas::new(CHART_WIDTH_PX, PLOT_TOP_PX + FAULT_ROW_HEIGHT_PX * rows.len() as i32 + 30);
-    let title = format!("{}: longest time at risk of dropping requests, by fault", proof.scenario.name);
-    canvas.bold_text((28, 30), &truncate_to(&title, CHART_WIDTH_PX - 56, 22, true), 22, TEXT_COLOR, Align::Start);
+    let plot_height = FAULT_ROW_HEIGHT_PX * rows.len() as i32;
+    let mut canvas = Canvas::new(CHART_WIDTH_PX, PLOT_TOP_PX + plot_height + 30);
+    canvas.title(&format!("{}: longest time at risk of dropping requests, by fault", proof.scenario.name));
     let items = vec![
         LegendEntry::new(Swatch::Bar, BLUE, "fault without an upgrade (control run)"),
         LegendEntry::new(Swatch::Bar, VERMILLION, "fault during this upgrade"),
     ];
-    legend::draw_legend(&mut canvas, 28, 50, CHART_WIDTH_PX - 28, &[("", items)]);
-    let most = rows.iter().map(|day| day.exposed_s.max(day.in_upgrade_s)).fold(1.0, f64::max);
-    canvas.fill(
-        PLOT_LEFT_PX,
-        PLOT_TOP_PX,
-        PLOT_RIGHT_PX - PLOT_LEFT_PX,
-        FAULT_ROW_HEIGHT_PX * rows.len() as i32,
-        PANEL_COLOR,
-    );
-    for (place, day) in rows.iter().enumerate() {
-        draw_risk_bar_row(&mut canvas, PLOT_TOP_PX + FAULT_ROW_HEIGHT_PX * place as i32, day, most);
+    legend::draw_legend(&mut canvas, CONTENT_LEFT_PX, 50, &[("", items)]);
+    let most = rows.iter().map(|comparison| comparison.exposed_s.max(comparison.in_upgrade_s)).fold(1.0, f64::max);
+    canvas.fill(PLOT_LEFT_PX, PLOT_TOP_PX, PLOT_RIGHT_PX - PLOT_LEFT_PX, plot_height, PANEL_COLOR);
+    for (place, comparison) in rows.iter().enumerate() {
+        draw_risk_bar_row(&mut canvas, PLOT_TOP_PX + FAULT_ROW_HEIGHT_PX * place as i32, comparison, most);
     }
     canvas
 }
 
-fn draw_risk_bar_row(canvas: &mut Canvas, top: i32, day: &ControlRunComparison, axis_max: f64) {
-    let name = truncate_to(&day.faults, PLOT_LEFT_PX - 50, LABEL_FONT_PX, false);
+fn draw_risk_bar_row(canvas: &mut Canvas, top: i32, comparison: &ControlRunComparison, axis_max: f64) {
+    let name = truncate_to(&comparison.faults, PLOT_LEFT_PX - 50, LABEL_FONT_PX, false);
     canvas.text((PLOT_LEFT_PX - 14, top + FAULT_ROW_HEIGHT_PX / 2), &name, LABEL_FONT_PX, TEXT_COLOR, Align::End);
-    let at_rest =
-        if day.lasts { (axis_max, "no recovery".to_owned()) } else { (day.exposed_s, format_duration(day.exposed_s)) };
-    let bars = [(at_rest, BLUE), ((day.in_upgrade_s, format_duration(day.in_upgrade_s)), VERMILLION)];
+    let at_rest = if comparison.lasts {
+        (axis_max, "no recovery".to_owned())
+    } else {
+        (comparison.exposed_s, format_duration(comparison.exposed_s))
+    };
+    let bars = [(at_rest, BLUE), ((comparison.in_upgrade_s, format_duration(comparison.in_upgrade_s)), VERMILLION)];
     for (place, ((seconds, told), color)) in bars.into_iter().enumerate() {
         let y = top + 7 + place as i32 * (BAR_HEIGHT_PX + 3);
         let width = (seconds / axis_max * f64::from(PLOT_RIGHT_PX - PLOT_LEFT_PX)).round() as i32;
         canvas.fill(PLOT_LEFT_PX, y, width.max(1), BAR_HEIGHT_PX, color);
-        canvas.text(
-            (PLOT_LEFT_PX + width.max(1) + 8, y + BAR_HEIGHT_PX / 2),
-            &told,
-            SMALL_FONT_PX,
-            TEXT_COLOR,
-            Align::Start,
-        );
+        let after_bar = (PLOT_LEFT_PX + width.max(1) + 8, y + BAR_HEIGHT_PX / 2);
+        canvas.text(after_bar, &told, SMALL_FONT_PX, TEXT_COLOR, Align::Start);
     }
 }

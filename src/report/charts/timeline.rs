@@ -7,32 +7,33 @@
 use std::cmp::Reverse;
 
 pub use super::canvas::DrawError;
-use super::canvas::{Align, Canvas, text_width, truncate_to};
-use super::legend::{self, LegendEntry, Swatch};
-use super::palette::{
-    self, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, PANEL_COLOR, TEXT_COLOR, VERMILLION, WHITE,
+use super::canvas::{
+    Align, CHART_WIDTH_PX, CONTENT_LEFT_PX, CONTENT_RIGHT_PX, CONTENT_WIDTH_PX, Canvas, SMALL_FONT_PX, text_width,
+    truncate_to,
 };
+use super::legend::{self, LegendEntry, Swatch};
+use super::palette::{self, GREEN, GRID_LINE_COLOR, ORANGE, PANEL_COLOR, TEXT_COLOR, VERMILLION, WHITE};
+use super::panels::{self, PanelArea, RequestSeries, TimeAxis};
+use super::{fault_marks, rows};
 use crate::base::{Collect, DynSort, Version};
 use crate::observe::trace::Trace;
-use crate::report::charts::panels::{self, PanelArea, RequestSeries, SMALL_FONT_PX, TimeAxis};
-use crate::report::charts::{fault_marks, rows};
 use crate::report::figures::{clock, clock_with_hours, counted, format_count};
-use crate::report::finding::title;
+use crate::report::finding::{node_versions, title};
 use crate::report::history::api_clients::{self, ApiClientSeries};
-use crate::report::history::lanes::{LaneKind, TimelineLane, build_timeline_lanes};
+use crate::report::history::lanes::{LaneKind, TimelineLane, build_timeline_lanes, timeline_start_secs};
 use crate::report::history::series::{self, LostRequestBatch, ReadyPodSeries};
 use crate::report::sections::phase_timeline::phase_with_meaning;
 use crate::sim::Outcome;
 use crate::sim::outcome::{Requests, Verdict};
-use crate::world::messages::fact::{Fact, LossCause};
+use crate::world::messages::fact::{LossCause, StepPhase};
 
-const IMAGE_SIZE_PX: (i32, i32) = (1200, 800);
-const TIME_AXIS_X_RANGE_PX: (i32, i32) = (212, 1172);
-const CONTENT_X_RANGE_PX: (i32, i32) = (28, 1172);
+const CHART_HEIGHT_PX: i32 = 800;
+const TIME_AXIS_LEFT_PX: i32 = 212;
 /// Top of the content below the title and verdict, in pixels.
 const CONTENT_TOP_PX: i32 = 88;
 const PANEL_GAP_PX: i32 = 14;
-/// The maximum number of workloads that get a panel. Only one workload does if the node lanes need the space.
+/// The maximum number of workloads whose ready pods the timeline chart plots. It plots only one if the rows of nodes
+/// would not fit otherwise.
 const MAX_WORKLOAD_PANELS: usize = 3;
 /// The maximum number of node pool panels. If there are more pools, the smallest share the last panel.
 const MAX_NODE_POOL_PANELS: usize = 3;
@@ -64,22 +65,24 @@ struct TimelineData {
 
 fn draw_timeline(outcome: &Outcome, trace: &Trace) -> Canvas {
     let lanes = build_timeline_lanes(outcome, trace);
-    let axis = time_axis(&lanes, trace);
+    let start_secs = timeline_start_secs(&lanes, trace);
+    let end_secs = trace.end.secs_f64().max(start_secs + 1.0);
+    let axis = TimeAxis { left: TIME_AXIS_LEFT_PX, right: CONTENT_RIGHT_PX, start_secs, end_secs };
     let data = TimelineData {
-        versions: all_versions(trace),
+        versions: node_versions(trace),
         apps: series::ready_pod_series(trace, axis.start_secs),
         losses: series::lost_request_batches(trace),
         at_risk_intervals: series::at_risk_intervals(trace),
         clients: api_clients::api_client_series(trace),
         lanes,
     };
-    let mut canvas = Canvas::new(IMAGE_SIZE_PX.0, IMAGE_SIZE_PX.1);
+    let mut canvas = Canvas::new(CHART_WIDTH_PX, CHART_HEIGHT_PX);
     draw_heading(&mut canvas, outcome, trace);
     let legend = legend_rows(outcome, trace, &data);
-    // Measure the legend on a scratch canvas, so that it can be aligned with the bottom edge.
-    let height = legend::draw_legend(&mut Canvas::new(0, 0), CONTENT_X_RANGE_PX.0, 0, CONTENT_X_RANGE_PX.1, &legend);
-    let bottom = IMAGE_SIZE_PX.1 - 14 - height;
-    legend::draw_legend(&mut canvas, CONTENT_X_RANGE_PX.0, bottom, CONTENT_X_RANGE_PX.1, &legend);
+    // Draw the legend on a throwaway canvas first to get its height, so that it can be aligned with the bottom edge.
+    let legend_height = legend::draw_legend(&mut Canvas::new(0, 0), CONTENT_LEFT_PX, 0, &legend);
+    let bottom = CHART_HEIGHT_PX - 14 - legend_height;
+    legend::draw_legend(&mut canvas, CONTENT_LEFT_PX, bottom, &legend);
     draw_panels(&mut canvas, &axis, bottom - 50, outcome, trace, &data);
     canvas
 }
@@ -87,23 +90,17 @@ fn draw_timeline(outcome: &Outcome, trace: &Trace) -> Canvas {
 /// Draws the title, the verdict, and the seed and hashes that identify the run.
 fn draw_heading(canvas: &mut Canvas, outcome: &Outcome, trace: &Trace) {
     let title = title(outcome, Some(trace));
-    let room = CONTENT_X_RANGE_PX.1 - CONTENT_X_RANGE_PX.0;
+    let room = CONTENT_WIDTH_PX;
     let size = [24, 22, 20, 18, 16].into_iter().find(|&size| text_width(&title, size, true) <= room).unwrap_or(16);
-    canvas.bold_text(
-        (CONTENT_X_RANGE_PX.0, 32),
-        &truncate_to(&title, room, size, true),
-        size,
-        TEXT_COLOR,
-        Align::Start,
-    );
-    let (word, ink) = match outcome.verdict {
+    canvas.bold_text((CONTENT_LEFT_PX, 32), &truncate_to(&title, room, size, true), size, TEXT_COLOR, Align::Start);
+    let (word, color) = match outcome.verdict {
         Verdict::Holds => ("HOLDS", GREEN),
         Verdict::Refuted => ("REFUTED", VERMILLION),
-        Verdict::Undecided => ("UNDECIDED", palette::phase_color(crate::world::messages::fact::StepPhase::Gate)),
+        Verdict::Undecided => ("UNDECIDED", palette::phase_color(StepPhase::Gate)),
     };
     let width = text_width(word, SMALL_FONT_PX, true) + 16;
-    canvas.fill(CONTENT_X_RANGE_PX.0, 54, width, 18, ink);
-    canvas.bold_text((CONTENT_X_RANGE_PX.0 + width / 2, 63), word, SMALL_FONT_PX, WHITE, Align::Middle);
+    canvas.fill(CONTENT_LEFT_PX, 54, width, 18, color);
+    canvas.bold_text((CONTENT_LEFT_PX + width / 2, 63), word, SMALL_FONT_PX, WHITE, Align::Middle);
     let hash: String = outcome.scenario.hash.chars().take(12).collect();
     let run = format!(
         "seed {}   scenario {hash}   model {}   {}   {}",
@@ -112,41 +109,9 @@ fn draw_heading(canvas: &mut Canvas, outcome: &Outcome, trace: &Trace) {
         counted(outcome.requests.sent, "request"),
         counted(outcome.pods.moves, "pod move")
     );
-    let x = CONTENT_X_RANGE_PX.0 + width + 12;
-    canvas.text(
-        (x, 63),
-        &truncate_to(&run, CONTENT_X_RANGE_PX.1 - x, SMALL_FONT_PX, false),
-        SMALL_FONT_PX,
-        MUTED_TEXT_COLOR,
-        Align::Start,
-    );
-}
-
-/// The time axis, from just before the first upgrade step to the end of the run.
-fn time_axis(lanes: &[TimelineLane], trace: &Trace) -> TimeAxis {
-    let to = trace.end.secs_f64();
-    let starts = lanes.iter().flat_map(|lane| &lane.phases).map(|&((from, _), _)| from);
-    let first = starts.fold(to, f64::min);
-    let first = if first < to { first } else { 0.0 };
-    let from = (first - (to - first) * 0.02).max(0.0);
-    TimeAxis {
-        left: TIME_AXIS_X_RANGE_PX.0,
-        right: TIME_AXIS_X_RANGE_PX.1,
-        start_secs: from,
-        end_secs: to.max(from + 1.0),
-    }
-}
-
-/// All Kubernetes versions in the run, oldest first.
-fn all_versions(trace: &Trace) -> Vec<Version> {
-    let registered = trace.records.iter().filter_map(|record| {
-        let Fact::NodeRegistered { version, .. } = record.fact else { return None };
-        Some(version)
-    });
-    let mut all = trace.versions.iter().copied().chain(registered).collect_vec();
-    all.dyn_sort();
-    all.dedup();
-    all
+    let x = CONTENT_LEFT_PX + width + 12;
+    let run = truncate_to(&run, CONTENT_RIGHT_PX - x, SMALL_FONT_PX, false);
+    canvas.muted_text((x, 63), &run, Align::Start);
 }
 
 /// Draws the panels from `CONTENT_TOP_PX` down to `bottom`, and the time axis below them.
@@ -159,29 +124,29 @@ fn draw_panels(
     data: &TimelineData,
 ) {
     let first = CONTENT_TOP_PX + fault_marks::label_row_height(&outcome.faults_fired);
-    let etcd = if outcome.etcd.is_some() { 54 } else { 0 };
-    let losses = if data.losses.is_empty() { 56 } else { 84 };
-    let clients = data.clients.len() as i32 * panels::API_CLIENT_ROW_HEIGHT_PX;
-    let app = |shown: usize| if shown > 2 { 44 } else { 52 };
+    let etcd_height = if outcome.etcd.is_some() { 54 } else { 0 };
+    let losses_height = if data.losses.is_empty() { 56 } else { 84 };
+    let clients_height = data.clients.len() as i32 * panels::API_CLIENT_ROW_HEIGHT_PX;
+    let workload_height = |shown: usize| if shown > 2 { 44 } else { 52 };
     let note = |left_out: &str| if left_out.is_empty() { 0 } else { 16 };
-    // The height left for the node lanes if these workloads get panels.
-    let room = |(shown, left_out): &(Vec<&ReadyPodSeries>, String)| {
-        let apps = shown.len() as i32 * (app(shown.len()) + PANEL_GAP_PX) + note(left_out);
-        let gaps = if clients > 0 { 4 * PANEL_GAP_PX } else { 3 * PANEL_GAP_PX };
-        bottom - first - (etcd + 26 + clients + apps + losses + gaps)
+    // Computes the height in pixels that remains for the rows of nodes, given the workloads that get a panel each.
+    let height_for_nodes = |(shown, left_out): &(Vec<&ReadyPodSeries>, String)| {
+        let apps = shown.len() as i32 * (workload_height(shown.len()) + PANEL_GAP_PX) + note(left_out);
+        let gaps = if clients_height > 0 { 4 * PANEL_GAP_PX } else { 3 * PANEL_GAP_PX };
+        bottom - first - (etcd_height + 26 + clients_height + apps + losses_height + gaps)
     };
     let mut apps = worst_workloads_and_note(&data.apps, &outcome.requests, MAX_WORKLOAD_PANELS);
-    if !lanes_fit(&data.lanes, room(&apps)) {
+    if !lanes_fit(&data.lanes, height_for_nodes(&apps)) {
         apps = worst_workloads_and_note(&data.apps, &outcome.requests, 1);
     }
-    let room = room(&apps);
+    let height_for_nodes = height_for_nodes(&apps);
     let (shown, left_out) = apps;
-    let (app, note) = (app(shown.len()), note(&left_out));
-    let rows = node_rows_height(&data.lanes, room);
-    let spare = (room - rows).max(0);
-    // Give the height that the node rows do not need to the workload and request panels.
-    let app = app + spare / 2 / (shown.len() as i32).max(1);
-    let losses = losses + spare - spare / 2;
+    let (workload_height, note) = (workload_height(shown.len()), note(&left_out));
+    let rows = node_rows_height(&data.lanes, height_for_nodes);
+    let unused_height = (height_for_nodes - rows).max(0);
+    // Give half of the unused height to the workloads' panels, and the other half to the panel of lost requests.
+    let workload_height = workload_height + unused_height / 2 / (shown.len() as i32).max(1);
+    let losses_height = losses_height + unused_height - unused_height / 2;
     let mut top = first;
     let mut next = |height: i32| {
         let area = PanelArea { top, height };
@@ -189,30 +154,30 @@ fn draw_panels(
         area
     };
     let lanes = next(rows);
-    let (etcd, api, clients) = (next(etcd), next(26), next(clients));
-    let apps = shown.iter().map(|_| next(app)).collect_vec();
+    let (etcd_area, api_area, clients_area) = (next(etcd_height), next(26), next(clients_height));
+    let apps = shown.iter().map(|_| next(workload_height)).collect_vec();
     let note = next(note);
-    let losses = next(losses);
-    let all = PanelArea { top: first, height: losses.top + losses.height - first };
-    draw_timeline_grid(canvas, axis, all, &[&[etcd, api][..], &apps, &[losses]].concat());
+    let losses_area = next(losses_height);
+    let all = PanelArea { top: first, height: losses_area.top + losses_area.height - first };
+    draw_timeline_grid(canvas, axis, all, &[&[etcd_area, api_area][..], &apps, &[losses_area]].concat());
     draw_node_rows(canvas, axis, lanes, data);
     if outcome.etcd.is_some() {
-        panels::draw_etcd(canvas, axis, etcd, &series::etcd_failure_tolerance(trace));
+        panels::draw_etcd(canvas, axis, etcd_area, &series::etcd_failure_tolerance(trace));
     }
-    panels::draw_api(canvas, axis, api, &series::api_health(trace));
-    panels::draw_api_clients(canvas, axis, clients, &data.clients);
-    for (area, app) in apps.into_iter().zip(shown) {
-        panels::draw_ready_pods(canvas, axis, area, app);
+    panels::draw_api(canvas, axis, api_area, &series::api_health(trace));
+    panels::draw_api_clients(canvas, axis, clients_area, &data.clients);
+    for (area, workload) in apps.into_iter().zip(shown) {
+        panels::draw_ready_pods(canvas, axis, area, workload);
     }
     if !left_out.is_empty() {
-        canvas.text((axis.left, note.top + 4), &left_out, SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::Start);
+        canvas.muted_text((axis.left, note.top + 4), &left_out, Align::Start);
     }
-    let asked = RequestSeries {
+    let requests = RequestSeries {
         rates: &series::request_rates(trace),
         lost_requests: &data.losses,
         at_risk_intervals: &data.at_risk_intervals,
     };
-    panels::draw_requests(canvas, axis, losses, &asked);
+    panels::draw_requests(canvas, axis, losses_area, &requests);
     fault_marks::draw_fault_markers(canvas, axis, all, &outcome.faults_fired);
 }
 
@@ -246,29 +211,26 @@ fn draw_timeline_grid(canvas: &mut Canvas, axis: &TimeAxis, whole_area: PanelAre
     }
     let step = tick_interval(axis.end_secs - axis.start_secs);
     let bottom = whole_area.top + whole_area.height;
-    // From 100 minutes of simulated time on, show hours in every tick label, so that all labels have one format.
-    let hours = axis.end_secs >= 6000.0;
+    // Show hours in every tick label if the time axis reaches 100 minutes, so that all labels have the same format.
+    let shows_hours = axis.end_secs >= 6000.0;
     let mut at = (axis.start_secs / step).ceil() * step;
     while at <= axis.end_secs {
         let x = axis.x_of_time(at);
         canvas.line((x, whole_area.top - 4), (x, bottom + 4), GRID_LINE_COLOR);
-        let label = if hours { clock_with_hours(at) } else { clock(at) };
-        canvas.text((x, bottom + 14), &label, SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::Middle);
+        let label = if shows_hours { clock_with_hours(at) } else { clock(at) };
+        canvas.muted_text((x, bottom + 14), &label, Align::Middle);
         at += step;
     }
-    let unit = if hours { "hours:minutes:seconds" } else { "minutes:seconds" };
-    canvas.text((axis.left - 40, bottom + 14), unit, SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::End);
+    let unit = if shows_hours { "hours:minutes:seconds" } else { "minutes:seconds" };
+    canvas.muted_text((axis.left - 40, bottom + 14), unit, Align::End);
 }
 
 /// The smallest round interval, in seconds, that gives at most twelve ticks.
 fn tick_interval(seconds: f64) -> f64 {
     const AXIS_TICK_SECS: [u32; 16] = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 14_400, 43_200];
     let fits = |step: &f64| seconds / step <= 12.0;
-    AXIS_TICK_SECS
-        .into_iter()
-        .map(f64::from)
-        .find(fits)
-        .unwrap_or_else(|| (seconds / 12.0 / 86_400.0).ceil() * 86_400.0)
+    let interval = AXIS_TICK_SECS.into_iter().map(f64::from).find(fits);
+    interval.unwrap_or_else(|| (seconds / 12.0 / 86_400.0).ceil() * 86_400.0)
 }
 
 /// Groups the lanes by node pool, largest first, and merges the smallest pools if there are too many.
@@ -321,13 +283,14 @@ fn draw_node_rows(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, data: &
     rows::draw_nodes(canvas, axis, above, &lanes[..singles], &data.versions);
     let pools = group_by_pool(lanes);
     let gap = 12;
-    // A node pool that is not upgraded has no phases to show, and needs only half the height.
-    let shares = |members: &[&TimelineLane]| if members.iter().any(|lane| !lane.phases.is_empty()) { 2 } else { 1 };
-    let all: i32 = pools.iter().map(|(_, members)| shares(members)).sum();
-    let each = (area.height - height - gap * pools.len() as i32) / all.max(1);
+    // A node pool with upgrade phases to show gets twice the height of a pool that is not upgraded.
+    let height_weight =
+        |members: &[&TimelineLane]| if members.iter().any(|lane| !lane.phases.is_empty()) { 2 } else { 1 };
+    let total_weight: i32 = pools.iter().map(|(_, members)| height_weight(members)).sum();
+    let unit_height = (area.height - height - gap * pools.len() as i32) / total_weight.max(1);
     let mut top = area.top + height + gap;
     for (name, members) in &pools {
-        let height = each * shares(members);
+        let height = unit_height * height_weight(members);
         rows::draw_pool(canvas, axis, PanelArea { top, height }, name, members, &data.versions);
         top += height + gap;
     }
@@ -405,7 +368,7 @@ mod tests {
             for (index, one) in words.iter().enumerate() {
                 let (left, right) = one.edges();
                 assert!(
-                    left >= 0 && right <= IMAGE_SIZE_PX.0 && one.y > 8 && one.y < IMAGE_SIZE_PX.1 - 4,
+                    left >= 0 && right <= CHART_WIDTH_PX && one.y > 8 && one.y < CHART_HEIGHT_PX - 4,
                     "{name}: {one:?}"
                 );
                 for other in &words[..index] {
@@ -421,7 +384,7 @@ mod tests {
     fn nothing_is_drawn_outside_the_page() {
         for (name, outcome, trace) in sample_runs() {
             for mark in &draw_timeline(&outcome, &trace).shapes {
-                let inside = |x: i32, y: i32| (0..=IMAGE_SIZE_PX.0).contains(&x) && (0..=IMAGE_SIZE_PX.1).contains(&y);
+                let inside = |x: i32, y: i32| (0..=CHART_WIDTH_PX).contains(&x) && (0..=CHART_HEIGHT_PX).contains(&y);
                 let good = match mark {
                     DrawPrimitive::Fill { x, y, w, h, .. } => inside(*x, *y) && inside(x + w, y + h),
                     DrawPrimitive::Line { from, to, .. } => inside(from.0, from.1) && inside(to.0, to.1),

@@ -78,14 +78,14 @@ pub fn hint((number, all): (usize, usize), text: &str) -> Json {
     json!({ "hint": number, "of": all, "text": text })
 }
 
-/// The solutions of these labs, each with whether it passed its check.
+/// Returns the reference solutions of labs as JSON. Each input is `((lab number, lab), whether its solution passed)`.
 pub fn answers(tried: &[((usize, &Lab), bool)]) -> Json {
     lab_solutions_json(&LabWithDefects::from_legacy_labs(tried))
 }
 
 /// The solutions of these training labs as JSON, each with its defects.
 pub(crate) fn lab_solutions_json(labs: &[LabWithDefects]) -> Json {
-    let one = |LabWithDefects { lab, defects }: &LabWithDefects| {
+    let to_json = |LabWithDefects { lab, defects }: &LabWithDefects| {
         let answers: Map<String, Json> =
             lab.questions.iter().map(|question| (question.key.clone(), json!(question.answers.first()))).collect();
         let diffs =
@@ -102,5 +102,5 @@ pub(crate) fn lab_solutions_json(labs: &[LabWithDefects]) -> Json {
             "why": lab.explanation,
         })
     };
-    labs.iter().map(one).collect()
+    labs.iter().map(to_json).collect()
 }

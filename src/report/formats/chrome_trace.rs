@@ -13,7 +13,6 @@ use crate::report::json;
 use crate::sim::Outcome;
 use crate::world::messages::fact::Fact;
 
-/// This format's entry in the catalogue of output formats.
 pub static FORMAT: Format = Format {
     name: "trace",
     file: "trace.json",
@@ -49,7 +48,7 @@ fn seconds_to_micros(seconds: f64) -> i64 {
     (seconds * 1e6).round() as i64
 }
 
-/// One track for each node or node group, with one slice for each upgrade phase.
+/// Returns Chrome trace events that show each node or node group as a thread, and each upgrade phase as a span in it.
 fn phase_trace_events(outcome: &Outcome) -> Vec<Json> {
     let mut units: Vec<&str> = Vec::new();
     let mut events = Vec::new();
@@ -80,15 +79,11 @@ fn trace_counter_events(trace: &Trace) -> Vec<Json> {
     };
     let mut events = Vec::new();
     for app in series::ready_pod_series(trace, 0.0) {
-        events.extend(
-            app.steps.iter().map(|(at, ready)| counter(&format!("ready pods: {}", app.app), *at, json!(ready))),
-        );
+        let name = format!("ready pods: {}", app.app);
+        events.extend(app.steps.iter().map(|(at, ready)| counter(&name, *at, json!(ready))));
     }
-    events.extend(
-        series::etcd_failure_tolerance(trace)
-            .iter()
-            .map(|(at, margin)| counter("etcd failure tolerance", *at, json!(margin))),
-    );
+    let tolerance = series::etcd_failure_tolerance(trace);
+    events.extend(tolerance.iter().map(|(at, margin)| counter("etcd failure tolerance", *at, json!(margin))));
     events
 }
 
@@ -98,7 +93,7 @@ fn trace_instant_events(trace: &Trace) -> Vec<Json> {
             "ph": "i", "s": "g", "name": name, "pid": CLUSTER_TRACE_PID, "tid": 0, "ts": seconds_to_micros(at)
         })
     };
-    let of = |record: &crate::observe::trace::Record| {
+    let to_event = |record: &crate::observe::trace::Record| {
         let at = record.at.secs_f64();
         let fault = |fault: crate::world::ids::FaultId| trace.names.faults.get(fault.0 as usize).cloned();
         match record.fact {
@@ -110,5 +105,5 @@ fn trace_instant_events(trace: &Trace) -> Vec<Json> {
             _ => None,
         }
     };
-    trace.records.iter().filter_map(of).collect_vec()
+    trace.records.iter().filter_map(to_event).collect_vec()
 }

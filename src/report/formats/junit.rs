@@ -13,7 +13,6 @@ use crate::sim::Outcome;
 use crate::sim::findings::{Finding, ObjectName};
 use crate::sim::outcome::Verdict;
 
-/// This format's entry in the catalogue of output formats.
 pub static FORMAT: Format = Format {
     name: "junit",
     file: "junit.xml",
@@ -43,14 +42,11 @@ fn render_junit_xml(run_or_proof: RenderedResult<'_>, origin: ResultOrigin<'_>) 
     report.to_string().ok()
 }
 
-/// A failed test case for each finding, a skipped case if the finding is accepted, and a passed case for each safe
-/// workload.
+/// Builds a JUnit test suite. Each finding is a failed test case, or a skipped one if the user accepted it with
+/// `--accept`. Each workload in `safe` is a passed test case.
 fn workload_suite(scenario: &str, findings: &[Finding], safe: &[ObjectName]) -> TestSuite {
-    let case = |object: &ObjectName, status| {
-        let mut case = TestCase::new(object.to_string(), status);
-        case.set_classname(format!("{scenario}.workloads"));
-        case
-    };
+    let class = format!("{scenario}.workloads");
+    let case = |object: &ObjectName, status| test_case(&class, &object.to_string(), status);
     let failed = findings.iter().map(|finding| {
         let location = finding.location.iter().cloned();
         let parts = location.chain([
@@ -73,20 +69,19 @@ fn workload_suite(scenario: &str, findings: &[Finding], safe: &[ObjectName]) -> 
 
 fn junit_cases_for_run(outcome: &Outcome) -> Vec<TestCase> {
     let class = format!("{}.seed-{}", outcome.scenario.name, outcome.seed);
-    let mut names = laws::CATALOG.iter().map(laws::BuiltinInvariant::name).collect_vec();
-    // Also add test cases for the failure reasons that are not invariants, such as a simulation limit.
-    names.extend(outcome.reasons.iter().map(|reason| reason.law.as_str()).filter(|law| laws::find(law).is_none()));
-    names.dedup();
+    let mut case_names = laws::CATALOG.iter().map(laws::BuiltinInvariant::name).collect_vec();
+    // Besides one JUnit test case per built-in invariant, add one for each other cause of failure, such as a simulation
+    // limit.
+    case_names.extend(outcome.reasons.iter().map(|reason| reason.law.as_str()).filter(|law| laws::find(law).is_none()));
+    case_names.dedup();
     let case = |name: &str| {
         let broken = outcome.reasons.iter().filter(|reason| reason.law == name).collect_vec();
         let messages = broken.iter().map(|reason| reason.message.as_str()).collect_vec();
         let causes = broken.iter().map(|reason| causal_chain_text(&reason.cause));
         let causes = causes.chain(next_steps_text(&suggested_next_steps(outcome))).collect_vec();
-        let mut case = TestCase::new(name, junit_case_status(&messages.join("; "), &causes.join("\n\n")));
-        case.set_classname(class.as_str());
-        case
+        test_case(&class, name, junit_case_status(&messages.join("; "), &causes.join("\n\n")))
     };
-    names.into_iter().map(case).collect_vec()
+    case_names.into_iter().map(case).collect_vec()
 }
 
 fn junit_cases_for_proof(proof: &Proof) -> Vec<TestCase> {
@@ -94,21 +89,19 @@ fn junit_cases_for_proof(proof: &Proof) -> Vec<TestCase> {
     let stage = |stage: &crate::prove::report::ProofStage| {
         let name = format!("{} faults, {}", stage.faults, stage.method.name());
         let refuted = if stage.tally.refuted > 0 { proof.finding.as_str() } else { "" };
-        let found = proof.counterexample.as_ref().filter(|found| found.faults == stage.faults as usize);
-        let causes =
-            found.map(|found| causal_chain_text(&[&found.plans_own.faults[..], &found.plans_own.chain].concat()));
+        let counterexample =
+            proof.counterexample.as_ref().filter(|counterexample| counterexample.faults == stage.faults as usize);
+        let causes = counterexample.map(|counterexample| {
+            causal_chain_text(&[&counterexample.plans_own.faults[..], &counterexample.plans_own.chain].concat())
+        });
         let causes = causes.into_iter().chain(next_steps_text(&proof.next)).collect_vec();
-        let mut case = TestCase::new(name, junit_case_status(refuted, &causes.join("\n\n")));
-        case.set_classname(class.as_str());
-        case
+        test_case(&class, &name, junit_case_status(refuted, &causes.join("\n\n")))
     };
     let mut cases = proof.stages.iter().map(stage).collect_vec();
     if proof.verdict == Verdict::Undecided {
         let mut open = TestCaseStatus::non_success(NonSuccessKind::Error);
         open.set_message(proof.open_questions().map(|(_, message)| message).collect_vec().join("; "));
-        let mut case = TestCase::new("proof reaches a verdict", open);
-        case.set_classname(class.as_str());
-        cases.push(case);
+        cases.push(test_case(&class, "proof reaches a verdict", open));
     }
     cases
 }
@@ -120,6 +113,12 @@ fn causal_chain_text(cause: &[String]) -> String {
 
 fn next_steps_text(steps: &[String]) -> Option<String> {
     (!steps.is_empty()).then(|| format!("Next steps:\n{}", steps.join("\n")))
+}
+
+fn test_case(class: &str, name: &str, status: TestCaseStatus) -> TestCase {
+    let mut case = TestCase::new(name, status);
+    case.set_classname(class);
+    case
 }
 
 /// A JUnit failure status with `message`, or a success status if `message` is empty.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::series::Interval;
 use crate::base::{Collect, DynSort, Id, Version};
 use crate::observe::trace::Trace;
 use crate::sim::Outcome;
@@ -9,22 +10,20 @@ use crate::world::ids::NodeId;
 use crate::world::messages::fact::{Fact, StepPhase};
 use crate::world::store::NodeReady;
 
-/// A time interval as (start, end) in seconds.
-pub(crate) type Interval = (f64, f64);
-
 /// One timeline row: a node such as `workers-2` and its replacements, or the upgrade steps that concern no single node.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct TimelineLane {
     pub(crate) label: String,
     /// The part of the cluster that this timeline row belongs to.
     pub(crate) kind: LaneKind,
-    /// The intervals in which the lane's successive instances existed, each with its Kubernetes version.
+    /// The lifetime and Kubernetes version of each node in this timeline row. A replacement node shares the row of the
+    /// node that it replaces.
     pub(crate) instance_lifetimes: Vec<(Interval, Version)>,
     /// The upgrade phases, without overlaps.
     pub(crate) phases: Vec<(Interval, StepPhase)>,
     /// The intervals in which the node was Ready, each with its Kubernetes version.
     pub(crate) ready: Vec<(Interval, Version)>,
-    /// The intervals in which the instance was running, but its node had not registered or was not Ready.
+    /// The intervals in which this row's machine was running, but its node had not registered or was not Ready.
     pub(crate) unready: Vec<Interval>,
 }
 
@@ -40,16 +39,16 @@ pub(crate) enum LaneKind {
 /// Builds the lanes: group-wide upgrade steps first, then control-plane nodes, then node pools, each in node order.
 pub(crate) fn build_timeline_lanes(outcome: &Outcome, trace: &Trace) -> Vec<TimelineLane> {
     let mut lanes: Vec<TimelineLane> = Vec::new();
-    let mut places: BTreeMap<String, usize> = BTreeMap::new();
+    let mut index_by_name: BTreeMap<String, usize> = BTreeMap::new();
     let mut lane_of: Vec<usize> = Vec::with_capacity(trace.names.nodes.len());
     for (node, label) in trace.names.nodes.entries() {
-        let base = base_node_name(label);
+        let base = without_replacement_number(label);
         let kind = match trace.names.master_of.get(node) {
             Some(Some(_)) => LaneKind::ControlPlane,
             Some(None) | None => LaneKind::Pool(pool_name_from_node_name(base).to_owned()),
         };
-        let index = *places.entry(base.to_owned()).or_insert_with(|| {
-            lanes.push(TimelineLane::empty(base, kind));
+        let index = *index_by_name.entry(base.to_owned()).or_insert_with(|| {
+            lanes.push(TimelineLane::new(base, kind));
             lanes.len() - 1
         });
         lane_of.push(index);
@@ -61,10 +60,10 @@ pub(crate) fn build_timeline_lanes(outcome: &Outcome, trace: &Trace) -> Vec<Time
     }
     for step in &outcome.upgrade.steps {
         let Some(&phase) = StepPhase::ALL.iter().find(|phase| phase.name() == step.phase) else { continue };
-        let base =
-            if places.contains_key(step.unit.as_str()) { step.unit.as_str() } else { base_node_name(&step.unit) };
-        let index = *places.entry(base.to_owned()).or_insert_with(|| {
-            lanes.push(TimelineLane::empty(base, LaneKind::UpgradeSteps));
+        let unit = step.unit.as_str();
+        let base = if index_by_name.contains_key(unit) { unit } else { without_replacement_number(unit) };
+        let index = *index_by_name.entry(base.to_owned()).or_insert_with(|| {
+            lanes.push(TimelineLane::new(base, LaneKind::UpgradeSteps));
             lanes.len() - 1
         });
         let end = step.end_s.unwrap_or(outcome.sim_seconds);
@@ -78,20 +77,23 @@ pub(crate) fn build_timeline_lanes(outcome: &Outcome, trace: &Trace) -> Vec<Time
     lanes
 }
 
+/// The time at which a run's timeline starts, in seconds: just before the first upgrade step, or 0 without any step.
+pub(crate) fn timeline_start_secs(lanes: &[TimelineLane], trace: &Trace) -> f64 {
+    let end = trace.end.secs_f64();
+    let first_step = lanes.iter().flat_map(|lane| &lane.phases).map(|&((from, _), _)| from).fold(end, f64::min);
+    if first_step < end { (first_step - (end - first_step) * 0.02).max(0.0) } else { 0.0 }
+}
+
 impl TimelineLane {
-    const fn new(label: String, kind: LaneKind) -> TimelineLane {
+    fn new(label: &str, kind: LaneKind) -> TimelineLane {
         TimelineLane {
-            label,
+            label: label.to_owned(),
             kind,
             instance_lifetimes: Vec::new(),
             phases: Vec::new(),
             ready: Vec::new(),
             unready: Vec::new(),
         }
-    }
-
-    fn empty(label: &str, kind: LaneKind) -> TimelineLane {
-        TimelineLane::new(label.to_owned(), kind)
     }
 
     /// Adds the time in which a node ran one version. `unready` lists, in order, when that node was not Ready.
@@ -110,23 +112,19 @@ impl TimelineLane {
 }
 
 /// Strips the replacement number from a node name: `workers-2.1` becomes `workers-2`.
-fn base_node_name(label: &str) -> &str {
-    match label.rsplit_once('.') {
-        Some((base, ordinal)) if !base.is_empty() && is_all_digits(ordinal) => base,
-        Some(_) | None => label,
-    }
+fn without_replacement_number(node_name: &str) -> &str {
+    without_numeric_suffix(node_name, '.')
 }
 
 /// Strips the node number to get the node pool's name: `workers-2` becomes `workers`.
 fn pool_name_from_node_name(node_name: &str) -> &str {
-    match node_name.rsplit_once('-') {
-        Some((base, ordinal)) if !base.is_empty() && is_all_digits(ordinal) => base,
-        Some(_) | None => node_name,
-    }
+    without_numeric_suffix(node_name, '-')
 }
 
-fn is_all_digits(text: &str) -> bool {
-    !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit())
+fn without_numeric_suffix(name: &str, separator: char) -> &str {
+    let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+    let parts = name.rsplit_once(separator).filter(|(base, suffix)| !base.is_empty() && is_number(suffix));
+    parts.map_or(name, |(base, _)| base)
 }
 
 /// Each node's lifetime, split at every version change.
@@ -136,44 +134,44 @@ fn node_lifetimes(trace: &Trace) -> Vec<(NodeId, Vec<(Interval, Version)>)> {
         to: Option<f64>,
         version_changes: Vec<(f64, Version)>,
     }
-    let born = |_| NodeLifetime { from: 0.0, to: None, version_changes: Vec::new() };
-    let mut all = trace.names.nodes.ids().map(born).collect_vec();
+    let new_lifetime = |_| NodeLifetime { from: 0.0, to: None, version_changes: Vec::new() };
+    let mut lifetimes = trace.names.nodes.ids().map(new_lifetime).collect_vec();
     for record in &trace.records {
         let at = record.at.secs_f64();
         if let Fact::MachineLaunched { node } = record.fact {
-            all[node.index()].from = at;
+            lifetimes[node.index()].from = at;
         } else if let Fact::MachineOff { node } | Fact::NodeDeleted { node } = record.fact {
-            all[node.index()].to.get_or_insert(at);
+            lifetimes[node.index()].to.get_or_insert(at);
         } else if let Fact::MachineUp { node } = record.fact {
-            // The node was only rebooting, so its lifetime has not ended.
-            all[node.index()].to = None;
+            // The machine is running again after a reboot, so clear the end time that its shutdown recorded.
+            lifetimes[node.index()].to = None;
         } else if let Fact::NodeRegistered { node, version } = record.fact {
-            all[node.index()].version_changes.push((at, version));
+            lifetimes[node.index()].version_changes.push((at, version));
         }
     }
     let end = trace.end.secs_f64();
     let cut = |(index, life): (usize, NodeLifetime)| {
         let node = NodeId::from_index(index);
         let to = life.to.unwrap_or(end);
-        let mut stretches = Vec::new();
+        let mut periods = Vec::new();
         let (mut from, mut version) = (life.from, trace.versions.get(node).copied().unwrap_or_default());
         for (at, next) in life.version_changes {
             if next != version && at > from && at < to {
-                stretches.push(((from, at), version));
+                periods.push(((from, at), version));
                 from = at;
             }
             version = next;
         }
-        stretches.push(((from, to.max(from)), version));
-        (node, stretches)
+        periods.push(((from, to.max(from)), version));
+        (node, periods)
     };
-    all.into_iter().enumerate().map(cut).collect_vec()
+    lifetimes.into_iter().enumerate().map(cut).collect_vec()
 }
 
 /// For each node, when it was not Ready. That includes the time from its launch until it first became Ready.
 fn not_ready_intervals(trace: &Trace) -> Vec<Vec<Interval>> {
     let mut since: BTreeMap<NodeId, f64> = BTreeMap::new();
-    let mut stretches = vec![Vec::new(); trace.names.nodes.len()];
+    let mut intervals = vec![Vec::new(); trace.names.nodes.len()];
     for record in &trace.records {
         let at = record.at.secs_f64();
         if let Fact::MachineLaunched { node }
@@ -183,11 +181,11 @@ fn not_ready_intervals(trace: &Trace) -> Vec<Vec<Interval>> {
         } else if let Fact::NodeReadyIs { node, ready: NodeReady::True } = record.fact
             && let Some(from) = since.remove(&node)
         {
-            stretches[node.index()].push((from, at));
+            intervals[node.index()].push((from, at));
         }
     }
-    since.into_iter().for_each(|(node, from)| stretches[node.index()].push((from, trace.end.secs_f64())));
-    stretches
+    since.into_iter().for_each(|(node, from)| intervals[node.index()].push((from, trace.end.secs_f64())));
+    intervals
 }
 
 #[cfg(test)]
@@ -233,17 +231,8 @@ mod tests {
 
     #[test]
     fn only_numeric_suffixes_are_stripped_from_node_names() {
-        assert_eq!(
-            [base_node_name("workers-2.1"), base_node_name("ip-10.eu"), base_node_name("n.")],
-            ["workers-2", "ip-10.eu", "n."]
-        );
-        assert_eq!(
-            [
-                pool_name_from_node_name("workers-2"),
-                pool_name_from_node_name("gpu"),
-                pool_name_from_node_name("a-b-12")
-            ],
-            ["workers", "gpu", "a-b"]
-        );
+        let nodes = ["workers-2.1", "ip-10.eu", "n."].map(without_replacement_number);
+        assert_eq!(nodes, ["workers-2", "ip-10.eu", "n."]);
+        assert_eq!(["workers-2", "gpu", "a-b-12"].map(pool_name_from_node_name), ["workers", "gpu", "a-b"]);
     }
 }

@@ -1,17 +1,16 @@
 //! Resolves overlapping upgrade phases for display.
 
+use super::series::Interval;
 use crate::base::{Collect, DynSort};
 
-/// A time interval as (start, end) in seconds.
-type Interval = (f64, f64);
-
-/// The visible parts of the phases, in time order. Where phases overlap, the one that started last hides the others.
+/// Removes the overlaps from upgrade phases, and returns the remaining intervals in time order. Where two phases
+/// overlap, the one that started later is kept.
 pub(crate) fn visible_phases<P: Copy>(phases: &[(Interval, P)]) -> Vec<(Interval, P)> {
     let mut sorted = phases.to_vec();
     sorted.dyn_sort_by(|((a, _), _), ((b, _), _)| a.total_cmp(b));
     let mut shown = Vec::new();
-    for (index, &(stretch, phase)) in sorted.iter().enumerate() {
-        let mut parts = vec![stretch];
+    for (index, &(interval, phase)) in sorted.iter().enumerate() {
+        let mut parts = vec![interval];
         for &((from, to), _) in &sorted[index + 1..] {
             let left = parts.iter().map(|&(a, b)| (a, b.min(from)));
             let right = parts.iter().map(|&(a, b)| (a.max(to), b));

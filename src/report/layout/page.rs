@@ -4,13 +4,10 @@
 
 use anstyle::{AnsiColor, Style as Ink};
 
+use super::command::shell_quoted_lines;
 use super::look::TerminalStyle;
 use crate::report::safe::{columns, escaped, wrap_verbatim, wrapped};
-
-/// Clamps a terminal's width: longer lines are hard to read, and tables do not fit in shorter ones.
-pub(crate) fn clamp_width(columns: usize) -> usize {
-    columns.clamp(60, 130)
-}
+use crate::sim::outcome::Verdict;
 
 /// The purpose of a text colour. Colour only reinforces what the text already says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,6 +31,14 @@ impl Tone {
     }
 }
 
+pub(crate) const fn verdict_tone_and_label(verdict: Verdict) -> (Tone, &'static str) {
+    match verdict {
+        Verdict::Holds => (Tone::Success, "✓ HOLDS"),
+        Verdict::Refuted => (Tone::Failure, "✗ REFUTED"),
+        Verdict::Undecided => (Tone::Warning, "? UNDECIDED"),
+    }
+}
+
 /// A text report under construction.
 #[derive(Debug)]
 pub(crate) struct Page {
@@ -44,9 +49,9 @@ pub(crate) struct Page {
 
 impl Page {
     /// Creates an empty page for a terminal with these settings.
-    pub(crate) fn new(look: impl Into<TerminalStyle>) -> Page {
-        let look = look.into();
-        Page::with_width(clamp_width(look.columns), look.color)
+    pub(crate) fn new(style: impl Into<TerminalStyle>) -> Page {
+        let style = style.into();
+        Page::with_width(style.clamped_columns(), style.color)
     }
 
     /// Creates an empty page that is exactly `columns` wide.
@@ -73,16 +78,16 @@ impl Page {
         }
     }
 
-    /// Appends a line in which `head` is coloured.
+    /// Appends a line that consists of `head` in the colour of `tone`, followed by `rest` without colour.
     pub(crate) fn styled_line(&mut self, tone: Tone, head: &str, rest: &str) {
         let mut parts = wrap_verbatim(&format!("{head}{rest}"), self.columns).into_iter();
         let first = parts.next().unwrap_or_default();
         let end = escaped(head).len().min(first.len());
         let (head, rest) = first.split_at(if first.is_char_boundary(end) { end } else { first.len() });
-        let ink = tone.ansi_style();
+        let color = tone.ansi_style();
         let start = self.text.len();
         if self.color {
-            self.text.push_str(&format!("{ink}{head}{ink:#}{rest}"));
+            self.text.push_str(&format!("{color}{head}{color:#}{rest}"));
         } else {
             self.text.push_str(&first);
         }
@@ -124,6 +129,14 @@ impl Page {
         for line in lines {
             self.text.push_str(line);
             self.text.push('\n');
+        }
+    }
+
+    /// Appends an empty line and the command that reproduces the report, unless `words` is empty.
+    pub(crate) fn reproduce_command(&mut self, label: &str, words: &[String]) {
+        if !words.is_empty() {
+            self.blank_line();
+            self.verbatim(&shell_quoted_lines(label, words));
         }
     }
 

@@ -1,4 +1,5 @@
-//! The findings of a run or of advice for a terminal, worst first. Many findings with one cause and fix form one entry.
+//! Prints the problems (findings) that `run` or `advise` found to a terminal, worst first. In a long list, findings
+//! with the same cause and fix share one entry.
 
 use std::collections::BTreeMap;
 
@@ -9,17 +10,15 @@ use crate::report::safe::{columns, escaped};
 use crate::sim::Outcome;
 use crate::sim::findings::{Finding, Severity};
 
-/// The maximum number of findings for which each gets its own entry, filling about one screen. More are grouped by
-/// cause.
+/// A terminal report with more findings than this (about one screen) groups them by their cause.
 const MAX_FINDINGS_WITHOUT_GROUPING: usize = 6;
-/// The maximum number of findings for which a terminal report lists every finding.
+/// A terminal report with more findings than this lists only the first few for each cause.
 const MAX_FINDINGS_LISTED_IN_FULL: usize = 60;
-/// The maximum number of findings that are listed under one shared cause if the total exceeds
-/// `MAX_FINDINGS_LISTED_IN_FULL`.
+/// How many findings a terminal report lists for each cause when there are more than `MAX_FINDINGS_LISTED_IN_FULL`.
 const MAX_FINDINGS_LISTED_PER_CAUSE: usize = 5;
 const FINDING_DETAIL_INDENT: &str = "        ";
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct FindingListOptions {
     /// Whether to print numbers of lost requests, which mislead if the request rate is only assumed.
     pub(crate) shows_lost_requests: bool,
@@ -35,11 +34,11 @@ pub(crate) fn affected_workload_count_text(outcome: &Outcome) -> Option<String> 
         worst.extend(finding.workload.as_deref().map(|workload| (workload, finding.severity)));
     }
     worst.first_key_value()?;
-    let of = |severities: &[Severity]| worst.values().filter(|severity| severities.contains(severity)).count();
+    let count_with = |severities: &[Severity]| worst.values().filter(|severity| severities.contains(severity)).count();
     let parts = [
-        (of(&[Severity::Blocks]), "blocks the upgrade", "block the upgrade"),
-        (of(&[Severity::Outage, Severity::Errors]), "loses traffic", "lose traffic"),
-        (of(&[Severity::Violation]), "has its PDB violated", "have their PDBs violated"),
+        (count_with(&[Severity::Blocks]), "blocks the upgrade", "block the upgrade"),
+        (count_with(&[Severity::Outage, Severity::Errors]), "loses traffic", "lose traffic"),
+        (count_with(&[Severity::Violation]), "has its PDB violated", "have their PDBs violated"),
         (outcome.safe_workloads.len(), "is safe", "are safe"),
     ];
     let part = |(index, (number, one, many)): (usize, (usize, &str, &str))| {
@@ -52,13 +51,13 @@ pub(crate) fn affected_workload_count_text(outcome: &Outcome) -> Option<String> 
 /// Prints the findings, which must be sorted worst first.
 pub(crate) fn print_findings_section(page: &mut Page, findings: &[&Finding], listing: FindingListOptions) {
     let mut groups: Vec<Vec<&Finding>> = Vec::new();
-    let mut places = BTreeMap::new();
+    let mut group_index_by_key = BTreeMap::new();
     for (index, finding) in findings.iter().enumerate() {
         let is_separate = findings.len() <= MAX_FINDINGS_WITHOUT_GROUPING || finding.workload.is_none();
         let key = (is_separate.then_some(index), finding.accepted, finding.severity, finding.cause, &finding.fix);
-        let place = *places.entry(key).or_insert(groups.len());
-        groups.resize_with(groups.len().max(place + 1), Vec::new);
-        groups[place].push(finding);
+        let group_index = *group_index_by_key.entry(key).or_insert(groups.len());
+        groups.resize_with(groups.len().max(group_index + 1), Vec::new);
+        groups[group_index].push(finding);
     }
     let shown = if listing.lists_all || findings.len() <= MAX_FINDINGS_LISTED_IN_FULL {
         usize::MAX
@@ -95,24 +94,18 @@ fn lost_requests_suffix(finding: &Finding, listing: FindingListOptions) -> Strin
 
 fn print_finding(page: &mut Page, finding: &Finding, listing: FindingListOptions) {
     let (tone, label) = severity_label(finding);
-    print_title_with_location(
-        page,
-        tone,
-        label,
-        &format!("{}{}", finding.title(), lost_requests_suffix(finding, listing)),
-        finding,
-    );
+    let title = finding.title() + &lost_requests_suffix(finding, listing);
+    print_title_with_location(page, tone, label, &title, finding);
     if finding.accepted && !finding.is_tolerated {
-        return page.paragraph(
-            FINDING_DETAIL_INDENT,
-            &format!("Accepted as {}, so it does not affect the verdict.", finding.id),
-        );
+        let note = format!("Accepted as {}, so it does not affect the verdict.", finding.id);
+        return page.paragraph(FINDING_DETAIL_INDENT, &note);
     }
     page.paragraph(FINDING_DETAIL_INDENT, &finding.description());
     page.paragraph(FINDING_DETAIL_INDENT, &fix_text(&[finding]));
 }
 
-/// Formats the findings' shared fix as `Fix: ...`, with the `--accept` option if the fix recommends accepting them.
+/// Formats the fix that `findings` share as `Fix: ...`. If the fix is to accept the problem, adds the `--accept ID`
+/// option that does so.
 fn fix_text(findings: &[&Finding]) -> String {
     let accept = match findings {
         [first, ..] if !first.suggests_accepting() => String::new(),

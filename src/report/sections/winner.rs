@@ -115,17 +115,15 @@ fn seeds_phrase(matching_seeds: u64, total_seeds: u64) -> String {
     }
 }
 
-/// Describes a variant's results as a phrase that follows its name, such as `meets the objectives ...`.
+/// Describes one compared scenario's results as a phrase to follow its name, such as `meets the objectives ...`.
 fn variant_result_phrase(row: &VariantResult, seeds: u64) -> String {
     let objectives = match row.refuted {
         0 => format!("meets the objectives {}", seeds_phrase(row.holds, seeds)),
         refuted => format!("violates {} {}", violated_objectives(row), seeds_phrase(refuted, seeds)),
     };
     if row.completed == 0 {
-        return format!(
-            "{objectives}, and its upgrade ends as \"{}\"",
-            most_frequent_failure(row).map_or("", RunEnding::name)
-        );
+        let ending = most_frequent_failure(row).map_or("", RunEnding::name);
+        return format!("{objectives}, and its upgrade ends as \"{ending}\"");
     }
     let partly = if row.completed < seeds { format!(" {}", seeds_phrase(row.completed, seeds)) } else { String::new() };
     let windows = row.maintenance_windows.map(|windows| format!(", {}", counted(windows, "maintenance window")));
@@ -151,7 +149,7 @@ pub(crate) fn most_frequent_failure(row: &VariantResult) -> Option<RunEnding> {
     failures.max_by_key(|(_, seeds)| **seeds).map(|(ending, _)| *ending)
 }
 
-/// Says why a variant ranks behind the top-ranked variant, as a phrase that follows its name.
+/// Explains why the scenario in `row` ranks below the best one in a comparison, as a phrase to follow its name.
 fn why_ranked_lower(row: &VariantResult, lead: &Difference, seeds: u64) -> Option<String> {
     match lead.figure {
         ComparedMetric::Refuted if row.refuted > 0 => {
@@ -177,17 +175,15 @@ fn why_ranked_lower(row: &VariantResult, lead: &Difference, seeds: u64) -> Optio
 }
 
 fn flaw_count_and_chance(flaw_count: usize, chance: Chance) -> String {
-    format!(
-        "{}, with a chance per upgrade of {}",
-        counted(flaw_count as u64, "flaw"),
-        risk_text::format_chance_with_interval(chance)
-    )
+    let chance = risk_text::format_chance_with_interval(chance);
+    format!("{}, with a chance per upgrade of {chance}", counted(flaw_count as u64, "flaw"))
 }
 
-/// A note that names the safe variant with the fewest extra node-hours, if the winner needs noticeably more.
+/// Returns a note that names the safe scenario with the fewest extra node-hours in a comparison, if the top-ranked
+/// scenario, `first`, needs noticeably more.
 fn cheaper_variant_note(comparison: &Comparison, first: &VariantResult) -> Option<String> {
-    /// A variant is mentioned if it needs less than this fraction of the winner's node-hours. The threshold is an
-    /// estimate.
+    /// A scenario counts as cheaper if it needs less than this fraction of the top-ranked scenario's extra node-hours.
+    /// The threshold is an estimate.
     const CHEAPER_VARIANT_MAX_COST_RATIO: f64 = 0.9;
     let is_safe = |row: &&VariantResult| {
         row.passes_on_every_seed()
@@ -210,15 +206,16 @@ fn cheaper_variant_note(comparison: &Comparison, first: &VariantResult) -> Optio
     })
 }
 
-/// A note that names the best safe variant whose etcd tolerates more failures than that of the top-ranked variant.
+/// Returns a note that names the best-ranked safe scenario in a comparison that keeps a higher etcd failure tolerance
+/// than the top-ranked scenario, `first`.
 fn higher_etcd_tolerance_note(comparison: &Comparison, first: &VariantResult) -> Option<String> {
-    let own = first.quorum_margin?;
+    let top_tolerance = first.quorum_margin?;
     let is_safe =
         |row: &&VariantResult| row.passes_on_every_seed() && row.seeds_with_completed_upgrade() == comparison.seeds;
-    let row = comparison.rows.iter().filter(is_safe).find(|row| row.quorum_margin > Some(own))?;
+    let row = comparison.rows.iter().filter(is_safe).find(|row| row.quorum_margin > Some(top_tolerance))?;
     Some(format!(
-        "{} keeps a higher etcd failure tolerance ({} instead of {own}). The ranking does not credit that, because it \
-         covers only the scenario's own faults; --faults 1 does.",
+        "{} keeps a higher etcd failure tolerance ({} instead of {top_tolerance}). The ranking does not credit \
+         that, because it covers only the scenario's own faults; --faults 1 does.",
         row.label, row.quorum_margin?
     ))
 }
@@ -246,19 +243,14 @@ fn describe_insignificant_lead(difference: &Difference) -> String {
         ComparedMetric::Length => "duration",
         ComparedMetric::ExtraNodeHours => "extra node-hours",
     };
-    match difference.interval {
+    match difference.interval.map(|(low, high)| (signed_duration(low), signed_duration(high))) {
         None => format!("there are too few seeds to compare their {figure}"),
-        Some((low, high)) => {
-            format!(
-                "the difference in {figure} ({} to {}) is not significant",
-                signed_duration(low),
-                signed_duration(high)
-            )
-        }
+        Some((low, high)) => format!("the difference in {figure} ({low} to {high}) is not significant"),
     }
 }
 
-/// Describes a significant difference as a phrase about the second variant, such as `is slower by 2m10s`.
+/// Describes a statistically significant difference between two compared scenarios, as a phrase about the second one,
+/// such as `is slower by 2m10s`.
 fn describe_significant_difference(difference: &Difference) -> Option<String> {
     let (low, high) = difference.interval?;
     let (least, most) = (low.abs().min(high.abs()), low.abs().max(high.abs()));

@@ -2,9 +2,8 @@
 
 use crate::base::Collect;
 use crate::prove::compare::Comparison;
-use crate::report::layout::command;
-use crate::report::layout::look::DEFAULT_COLUMNS;
-use crate::report::layout::page::{Page, Tone, clamp_width};
+use crate::report::layout::look::{DEFAULT_COLUMNS, TerminalStyle};
+use crate::report::layout::page::{Page, Tone};
 use crate::report::safe::{self, padded};
 use crate::report::sections::compare_content::{self as content, MetricTable, VariantStatus};
 use crate::report::sections::{caveats, winner};
@@ -14,44 +13,43 @@ use crate::sim::outcome::Verdict;
 const SPACES_BETWEEN_COLUMNS: usize = 2;
 
 /// Renders the report of a comparison in lines of at most 80 columns.
-pub fn render(found: &Comparison, color: bool) -> String {
-    within(found, DEFAULT_COLUMNS, color)
+pub fn render(comparison: &Comparison, color: bool) -> String {
+    within(comparison, DEFAULT_COLUMNS, color)
 }
 
 /// Renders the report of a comparison for a terminal that is `columns` wide. Pass 0 if the width is unknown.
-pub fn within(found: &Comparison, columns: usize, color: bool) -> String {
-    let columns = if columns == 0 { DEFAULT_COLUMNS } else { columns.max(clamp_width(columns)) };
+pub fn within(comparison: &Comparison, columns: usize, color: bool) -> String {
+    let columns =
+        if columns == 0 { DEFAULT_COLUMNS } else { columns.max(TerminalStyle { color, columns }.clamped_columns()) };
     let mut page = Page::with_width(columns, color);
-    print_recommendation(&mut page, found);
+    print_recommendation(&mut page, comparison);
     let tables = [
-        content::ranking_metrics_table(found),
-        content::risks_table(found),
-        content::costs_table(found),
-        content::safety_margins_table(found),
-        content::same_seed_comparison_table(found),
+        content::ranking_metrics_table(comparison),
+        content::risks_table(comparison),
+        content::costs_table(comparison),
+        content::safety_margins_table(comparison),
+        content::same_seed_comparison_table(comparison),
     ];
-    let figures = tables.iter().map(|table| column_widths(table).iter().sum::<usize>()).max().unwrap_or_default();
-    let mut names = found.rows.iter().map(|row| safe::escaped(&row.label).into_owned()).collect_vec();
-    // Names are never truncated: if a name does not fit beside the metrics, the tables refer to a numbered list.
-    if names.iter().any(|name| SPACES_BETWEEN_COLUMNS + safe::columns(name) + figures > columns) {
+    let metrics_width = tables.iter().map(|table| column_widths(table).iter().sum::<usize>()).max().unwrap_or_default();
+    let mut names = comparison.rows.iter().map(|row| safe::escaped(&row.label).into_owned()).collect_vec();
+    // If a scenario's name is too long to fit beside the metrics, list the names separately and label the table rows
+    // `#1`, `#2` and so on, instead of truncating.
+    if names.iter().any(|name| SPACES_BETWEEN_COLUMNS + safe::columns(name) + metrics_width > columns) {
         names = (1..=names.len()).map(|rank| format!("#{rank}")).collect_vec();
-        print_ranking(&mut page, found, &names);
+        print_ranking(&mut page, comparison, &names);
     }
     for table in tables.iter().filter(|table| !table.columns.is_empty()) {
         print_table(&mut page, table, &names);
     }
     page.heading("WHY", "");
-    for row in &found.rows {
+    for row in &comparison.rows {
         page.styled_line(Tone::Heading, &format!("  {}", row.name), "");
-        for line in content::variant_detail_lines(row, found.seeds) {
+        for line in content::variant_detail_lines(row, comparison.seeds) {
             page.paragraph(if line.starts_with(' ') { "      " } else { "    " }, &line);
         }
     }
-    print_assumptions(&mut page, found);
-    if !found.command.is_empty() {
-        page.blank_line();
-        page.verbatim(&command::shell_quoted_lines("reproduce:", &found.command));
-    }
+    print_assumptions(&mut page, comparison);
+    page.reproduce_command("reproduce:", &comparison.command);
     page.finish()
 }
 
@@ -59,11 +57,8 @@ fn print_recommendation(page: &mut Page, comparison: &Comparison) {
     if comparison.verdict() == Verdict::Undecided {
         page.styled_line(Tone::Warning, "? UNDECIDED: ", content::UNDECIDED_VERDICT_WARNING);
     }
-    page.styled_line(
-        Tone::Heading,
-        &format!("{}: ", comparison.scenario.name),
-        &winner::comparison_headline(comparison),
-    );
+    let headline = winner::comparison_headline(comparison);
+    page.styled_line(Tone::Heading, &format!("{}: ", comparison.scenario.name), &headline);
     winner::ranking_reason_sentences(comparison).iter().for_each(|sentence| page.paragraph("  ", sentence));
     winner::ranking_warnings(comparison).iter().for_each(|sentence| page.paragraph("  ! ", sentence));
     caveats::print_caveats_section(page, &comparison.caveats, &comparison.existing_problems, comparison.verdict());

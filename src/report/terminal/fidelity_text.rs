@@ -20,12 +20,12 @@ const MEASURED_VALUES_COLUMN_WIDTH: usize = 14;
 const MEDIAN_COLUMN_WIDTH: usize = 6;
 const SIM_RANGE_COLUMN_WIDTH: usize = 15;
 
-/// Renders the comparison with measured clusters at the width that `look` gives. Every line ends with a newline.
-pub fn render(fidelity: &FidelityReport, look: impl Into<TerminalStyle>) -> String {
-    let mut page = Page::new(look);
+/// Renders the comparison with measured clusters at the width that `style` gives. Every line ends with a newline.
+pub fn render(fidelity: &FidelityReport, style: impl Into<TerminalStyle>) -> String {
+    let mut page = Page::new(style);
     print_verdict(&mut page, fidelity);
-    for family in &fidelity.families {
-        print_experiment_metrics(&mut page, family);
+    for experiment in &fidelity.families {
+        print_experiment_metrics(&mut page, experiment);
     }
     print_published_case_checks(&mut page, &fidelity.public_cases);
     print_interval_coverage(&mut page, &fidelity.coverage);
@@ -46,23 +46,23 @@ fn print_verdict(page: &mut Page, fidelity: &FidelityReport) {
         page.styled_line(Tone::Warning, "? UNDECIDED: ", "no measurements could be compared with the simulation");
     } else {
         let metrics = counted(rows.judged, "metric");
-        let told = match rows.off + rows.too_wide {
+        let summary = match rows.off + rows.too_wide {
             0 => format!("each of the {metrics} compared fits, but the simulated spread does not"),
             failing => format!("the simulation differs from the measurements for {failing} of {metrics} compared"),
         };
-        page.styled_line(Tone::Failure, "✗ DOES NOT FIT: ", &told);
+        page.styled_line(Tone::Failure, "✗ DOES NOT FIT: ", &summary);
     }
     if let Some(first) = &fidelity.first {
         page.paragraph("  first mismatch: ", first);
     }
-    let settings: usize = fidelity.families.iter().map(|family| family.settings.len()).sum();
+    let settings: usize = fidelity.families.iter().map(|experiment| experiment.settings.len()).sum();
     let (settings, seeds) = (counted(settings as u64, "configuration"), counted(fidelity.seeds, "seed"));
     page.paragraph("  ", &format!("{settings}, {seeds} each, model version {}", fidelity.model_version));
 }
 
-fn print_experiment_metrics(page: &mut Page, family: &ExperimentResult) {
-    page.heading(&family.name.to_uppercase(), family.about);
-    for setting in &family.settings {
+fn print_experiment_metrics(page: &mut Page, experiment: &ExperimentResult) {
+    page.heading(&experiment.name.to_uppercase(), experiment.about);
+    for setting in &experiment.settings {
         print_metrics_table(page, setting);
     }
 }
@@ -75,42 +75,44 @@ fn print_metrics_table(page: &mut Page, setting: &ConfigResult) {
     let busy =
         if judged == setting.repetitions.len() { "" } else { "; the others were excluded because the host was busy" };
     page.styled_line(Tone::Dim, &format!("  {all}, {judged} compared{busy}"), "");
-    let head = ["metric", "measured", "median", "p5 to p95", "p"];
-    print_metric_row(page, Some(Tone::Dim), head.map(str::to_owned), "");
+    let header =
+        MetricRowCells { name: "metric", measured: "measured", median: "median", range: "p5 to p95", p_value: "p" };
+    print_metric_row(page, Some(Tone::Dim), &header, "");
     for row in &setting.rows {
         let tone = match row.verdict {
             MetricVerdict::Off | MetricVerdict::TooWide => Some(Tone::Failure),
             MetricVerdict::Fits | MetricVerdict::NotJudged | MetricVerdict::Fitted => None,
         };
-        let cells = [
-            row.name.clone(),
-            format_measured_values(row),
-            format_metric_value(row.median, row.unit),
-            format_simulated_range(row),
-            p_value_cell_text(row),
-        ];
-        print_metric_row(page, tone, cells, verdict_label(row.verdict));
+        let cells = MetricRowCells {
+            name: &row.name,
+            measured: &format_measured_values(row),
+            median: &format_metric_value(row.median, row.unit),
+            range: &format_simulated_range(row),
+            p_value: &p_value_cell_text(row),
+        };
+        print_metric_row(page, tone, &cells, verdict_label(row.verdict));
     }
 }
 
+struct MetricRowCells<'a> {
+    name: &'a str,
+    measured: &'a str,
+    median: &'a str,
+    range: &'a str,
+    p_value: &'a str,
+}
+
 /// Prints a table row. In a narrow terminal, the metric's name gets its own line.
-fn print_metric_row(
-    page: &mut Page,
-    tone: Option<Tone>,
-    [name, measured, median, range, p]: [String; 5],
-    verdict: &str,
-) {
+fn print_metric_row(page: &mut Page, tone: Option<Tone>, cells: &MetricRowCells<'_>, verdict: &str) {
+    let MetricRowCells { name, measured, median, range, p_value } = *cells;
     let right = |text: &str, room: usize| format!("{}{text}", " ".repeat(room.saturating_sub(columns(text))));
-    let end = if p.is_empty() { verdict.to_owned() } else { format!("{} {verdict}", right(&p, 5)) };
-    let (measured, median, range) = (
-        right(&measured, MEASURED_VALUES_COLUMN_WIDTH),
-        right(&median, MEDIAN_COLUMN_WIDTH),
-        right(&range, SIM_RANGE_COLUMN_WIDTH),
-    );
+    let end = if p_value.is_empty() { verdict.to_owned() } else { format!("{} {verdict}", right(p_value, 5)) };
+    let measured = right(measured, MEASURED_VALUES_COLUMN_WIDTH);
+    let (median, range) = (right(median, MEDIAN_COLUMN_WIDTH), right(range, SIM_RANGE_COLUMN_WIDTH));
     let cells = format!("{measured} {median} {range} {end}");
     let lines = match page.columns() < DEFAULT_COLUMNS {
         true => vec![format!("  {name}"), format!("    {cells}")],
-        false => vec![format!("  {} {cells}", padded(&name, METRIC_NAME_COLUMN_WIDTH))],
+        false => vec![format!("  {} {cells}", padded(name, METRIC_NAME_COLUMN_WIDTH))],
     };
     for line in lines {
         match tone {
@@ -130,19 +132,19 @@ const fn verdict_label(verdict: MetricVerdict) -> &'static str {
     }
 }
 
-/// Formats the measured values that were compared (all values if none was): as a list, or as a range if that is too
-/// wide.
+/// Formats a metric's real-cluster measurements as a list, or as a range if the list is too wide. Shows only those that
+/// were compared with the simulation, or all of them if none was.
 fn format_measured_values(row: &MetricResult) -> String {
     let judged = row.measured.iter().zip(&row.judged).filter(|(_, judged)| **judged).map(|(value, _)| *value);
     let mut values = judged.collect_vec();
     if values.is_empty() {
         values.clone_from(&row.measured);
     }
-    // `None` means that the measured event never occurred. Sort it last, as the test against the simulation does.
+    // Sort `None` (the measured event never occurred) as infinity, as the comparison with the simulation does.
     values.dyn_sort_by(|one, other| one.unwrap_or(f64::INFINITY).total_cmp(&other.unwrap_or(f64::INFINITY)));
-    let each = values.iter().map(|value| format_metric_value(*value, row.unit)).collect_vec();
-    let list = each.join(" ");
-    match (each.first(), each.last()) {
+    let formatted = values.iter().map(|value| format_metric_value(*value, row.unit)).collect_vec();
+    let list = formatted.join(" ");
+    match (formatted.first(), formatted.last()) {
         (Some(_), Some(_)) if columns(&list) <= MEASURED_VALUES_COLUMN_WIDTH => list,
         (Some(first), Some(last)) if first == last => format!("all {first}"),
         (Some(first), Some(last)) => format_range(first, last, MEASURED_VALUES_COLUMN_WIDTH),
@@ -157,14 +159,9 @@ fn format_range(from: &str, to: &str, max_columns: usize) -> String {
 }
 
 fn format_simulated_range(row: &MetricResult) -> String {
-    match (row.low, row.high) {
-        (Some(low), Some(high)) => format_range(
-            &format_metric_value(Some(low), row.unit),
-            &format_metric_value(Some(high), row.unit),
-            SIM_RANGE_COLUMN_WIDTH,
-        ),
-        (None, _) | (_, None) => String::new(),
-    }
+    let Some((low, high)) = row.low.zip(row.high) else { return String::new() };
+    let [low, high] = [low, high].map(|value| format_metric_value(Some(value), row.unit));
+    format_range(&low, &high, SIM_RANGE_COLUMN_WIDTH)
 }
 
 /// Formats a count or a time in seconds in at most seven columns.
@@ -219,8 +216,8 @@ fn print_interval_coverage(page: &mut Page, tests: &[Coverage]) {
         return;
     }
     let failing = tests.iter().filter(|test| !test.fits).count();
-    let sum = if failing == 0 { "fits" } else { "does not fit" };
-    page.heading("COVERAGE", sum);
+    let summary = if failing == 0 { "fits" } else { "does not fit" };
+    page.heading("COVERAGE", summary);
     page.paragraph(
         "  ",
         "Counts the measured values (one per repetition) inside each simulated central interval. \"near\" also \
@@ -247,9 +244,9 @@ fn print_interval_coverage(page: &mut Page, tests: &[Coverage]) {
 
 /// Prints how well the metrics fit for each measured Kubernetes version, if there are several.
 fn print_fit_by_k8s_version(page: &mut Page, families: &[ExperimentResult]) {
-    let mut found = BTreeMap::<&str, (Totals, [usize; 2])>::new();
-    for setting in families.iter().flat_map(|family| &family.settings) {
-        let (totals, values) = found.entry(setting.version()).or_default();
+    let mut by_version = BTreeMap::<&str, (Totals, [usize; 2])>::new();
+    for setting in families.iter().flat_map(|experiment| &experiment.settings) {
+        let (totals, values) = by_version.entry(setting.version()).or_default();
         for row in &setting.rows {
             totals.add(row.verdict);
             let range = row.low.zip(row.high);
@@ -260,36 +257,34 @@ fn print_fit_by_k8s_version(page: &mut Page, families: &[ExperimentResult]) {
             }
         }
     }
-    if found.len() < 2 {
+    if by_version.len() < 2 {
         return;
     }
     page.heading("CLUSTERS", "");
-    for (version, (rows, [inside, all])) in found {
+    for (version, (rows, [inside, all])) in by_version {
         let (fit, judged) = (rows.fit, counted(rows.judged, "metric"));
-        let told = format!(
+        let line = format!(
             "{fit} of {judged} fit; {inside} of {all} measured values are between the simulated 5th and 95th \
              percentiles"
         );
-        page.paragraph(&format!("  {version}: "), &told);
+        page.paragraph(&format!("  {version}: "), &line);
     }
 }
 
 fn print_metric_fit_totals(page: &mut Page, fidelity: &FidelityReport) {
     let rows = &fidelity.rows;
-    let sum = format!(
+    let summary = format!(
         "{} compared: {} fit, {} differ (OFF), {} with too wide a simulated range (WIDE)",
         counted(rows.judged, "metric"),
         rows.fit,
         rows.off,
         rows.too_wide
     );
-    page.heading("TOTAL", &sum);
+    page.heading("TOTAL", &summary);
     if rows.not_judged + rows.fitted > 0 {
         let (not_judged, fitted) = (rows.not_judged, rows.fitted);
-        page.paragraph(
-            "  ",
-            &format!("not compared: {not_judged} measured on a busy host, {fitted} used to calibrate the model"),
-        );
+        let note = format!("not compared: {not_judged} measured on a busy host, {fitted} used to calibrate the model");
+        page.paragraph("  ", &note);
     }
     let legend = "measured: the measured values, or their minimum and maximum; median and p5 to p95: from the \
                   simulated runs in which the event occurred; times are seconds since the experiment's action; (mid), \

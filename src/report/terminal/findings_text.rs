@@ -2,8 +2,8 @@
 
 use crate::base::Collect;
 use crate::prove::checks::StaticFinding;
-use crate::report::layout::look::DEFAULT_COLUMNS;
-use crate::report::layout::page::{Page, clamp_width};
+use crate::report::layout::look::{DEFAULT_COLUMNS, TerminalStyle};
+use crate::report::layout::page::Page;
 
 // The names of earlier releases.
 pub use self::{SharedFinding as Shared, group_similar as shared};
@@ -14,7 +14,8 @@ pub struct SharedFinding<'a> {
     other_workloads: Vec<&'a str>,
 }
 
-/// Groups findings of the same rule whose messages differ only in the first quoted name.
+/// Groups the findings that one static rule reports for several workloads. Their messages must be equal apart from the
+/// workload's name, which is the first text in backquotes.
 pub fn group_similar(findings: &[StaticFinding]) -> Vec<SharedFinding<'_>> {
     let mut all: Vec<SharedFinding<'_>> = Vec::new();
     for finding in findings {
@@ -47,7 +48,7 @@ pub fn render(findings: &[StaticFinding]) -> String {
 
 /// Renders each finding with its suggested fix, for a terminal that is `columns` wide.
 pub fn render_within(findings: &[StaticFinding], columns: usize) -> String {
-    let mut page = Page::with_width(clamp_width(columns), false);
+    let mut page = Page::new(TerminalStyle { color: false, columns });
     print_findings(&mut page, findings);
     page.finish()
 }

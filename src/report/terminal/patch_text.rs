@@ -1,13 +1,15 @@
-//! The PATCH section of `advise`: what the patch contains, its verdict, what is left to do, and how to apply it.
+//! The PATCH section of the `rollproof advise` report. It describes the generated patch for the user's manifests: its
+//! contents, the verdict with it applied, the changes left to make by hand, and how to apply it.
 
 use serde::Serialize;
 
+use super::advise_text::failed_seeds_text;
 use crate::base::words::abbreviated_list;
 use crate::config::escape::shell_quote;
 use crate::prove::patch::{Patch, PatchTrial, PatchVerdicts};
-use crate::report::figures::{counted, format_count};
+use crate::report::figures::counted;
 use crate::report::layout::look::TerminalStyle;
-use crate::report::layout::page::{Page, Tone};
+use crate::report::layout::page::{Page, verdict_tone_and_label};
 use crate::report::safe::columns;
 use crate::sim::outcome::Verdict;
 
@@ -18,8 +20,8 @@ pub use self::{PatchProcedure as Procedure, WrittenPatch as Delivery};
 const MAX_LISTED_OBJECT_NAMES: usize = 4;
 const MAX_LISTED_MANUAL_CHANGES: usize = 20;
 
-/// A manifest patch, its verdicts, and the folder it was written to. Serialized as the `patch` object of the JSON
-/// result.
+/// A patch for the user's manifests, with the folder it was written to and the results of simulating it. Serialized as
+/// the `patch` object in the JSON output of `rollproof advise`.
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct WrittenPatch<'p> {
@@ -39,7 +41,7 @@ pub struct WrittenPatch<'p> {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct PatchProcedure {
-    /// What the commands achieve. The wording may change between releases.
+    /// A sentence that tells the user what running `commands` achieves. The wording may change between releases.
     pub purpose: String,
     /// The commands to run in one shell, each as its words.
     pub commands: Vec<Vec<String>>,
@@ -59,44 +61,42 @@ impl<'p> WrittenPatch<'p> {
     }
 }
 
-/// A warning line for the top of the report if the written patch alone gives another verdict than `complete`, the
-/// verdict with the manual changes too. Empty otherwise.
-pub fn headline(delivery: &WrittenPatch<'_>, complete: Verdict, look: TerminalStyle) -> String {
-    let verdict = delivery.verified.map_or(complete, |verified| verified.patch_only.verdict);
-    if delivery.folder.is_none() || delivery.patch.manual.is_empty() || verdict == complete {
+/// Returns a warning line if the patch alone is not enough: some changes must be made by hand, and without them the
+/// verdict differs from `complete`, the verdict with all changes. Otherwise, or if the patch was not written, returns
+/// an empty string.
+pub fn headline(written_patch: &WrittenPatch<'_>, complete: Verdict, style: TerminalStyle) -> String {
+    let verdict = written_patch.verified.map_or(complete, |verified| verified.patch_only.verdict);
+    if written_patch.folder.is_none() || written_patch.patch.manual.is_empty() || verdict == complete {
         return String::new();
     }
-    let mut page = Page::new(look);
-    let (tone, word) = verdict_label(verdict);
-    let manual = counted(delivery.patch.manual.len() as u64, "change");
+    let mut page = Page::new(style);
+    let (tone, word) = verdict_tone_and_label(verdict);
+    let manual = counted(written_patch.patch.manual.len() as u64, "change");
     page.styled_line(tone, word, &format!(" with the patch alone: {manual} must be made by hand (see PATCH)"));
     page.finish()
 }
 
 /// Renders the PATCH section, which is printed after the report of [`advise_text`](crate::report::advise_text).
-pub fn render(delivery: &WrittenPatch<'_>, look: TerminalStyle) -> String {
-    let (WrittenPatch { patch, verified, .. }, mut page) = (delivery, Page::new(look));
+pub fn render(written_patch: &WrittenPatch<'_>, style: TerminalStyle) -> String {
+    let (WrittenPatch { patch, verified, .. }, mut page) = (written_patch, Page::new(style));
     let total = patch.included.len() + patch.manual.len();
     let share = format!("{} of {}", patch.included.len(), counted(total as u64, "change"));
-    let sum = match &delivery.folder {
+    let summary = match &written_patch.folder {
         Some(folder) => format!("{share} {} in the patch: {folder}", if total == 1 { "is" } else { "are" }),
         None if patch.included.is_empty() => format!("{share} can be written as a patch"),
         None => format!("{share} can be written as a patch, with --patch DIR"),
     };
-    page.heading("PATCH", &sum);
+    page.heading("PATCH", &summary);
     verified.iter().for_each(|verified| print_patch_verdicts(&mut page, patch, verified));
     if !patch.manual.is_empty() {
         page.blank_line();
         page.line("  Left to do by hand:");
     }
     patch.manual.iter().take(MAX_LISTED_MANUAL_CHANGES).for_each(|change| page.paragraph("  - ", &change.instruction));
-    page.append_omitted_count(
-        "  ",
-        patch.manual.len().saturating_sub(MAX_LISTED_MANUAL_CHANGES),
-        " (see --output json)",
-    );
-    if delivery.folder.is_some() {
-        print_instructions(&mut page, delivery);
+    let omitted = patch.manual.len().saturating_sub(MAX_LISTED_MANUAL_CHANGES);
+    page.append_omitted_count("  ", omitted, " (see --output json)");
+    if written_patch.folder.is_some() {
+        print_instructions(&mut page, written_patch);
     }
     page.finish()
 }
@@ -116,10 +116,8 @@ fn print_instructions(page: &mut Page, WrittenPatch { patch, apply, .. }: &Writt
         page.line("  Check before you merge:");
     }
     for note in &patch.notes {
-        page.paragraph(
-            "  - ",
-            &format!("{}: {}", abbreviated_list(&note.objects, MAX_LISTED_OBJECT_NAMES, "more object"), note.message),
-        );
+        let objects = abbreviated_list(&note.objects, MAX_LISTED_OBJECT_NAMES, "more object");
+        page.paragraph("  - ", &format!("{objects}: {}", note.message));
     }
     for procedure in apply {
         page.blank_line();
@@ -155,26 +153,13 @@ fn wrap_command(words: &[String], width: usize) -> Vec<String> {
     lines
 }
 
-const fn verdict_label(verdict: Verdict) -> (Tone, &'static str) {
-    match verdict {
-        Verdict::Holds => (Tone::Success, "✓ HOLDS"),
-        Verdict::Refuted => (Tone::Failure, "✗ REFUTED"),
-        Verdict::Undecided => (Tone::Warning, "? UNDECIDED"),
-    }
-}
-
 fn print_patch_test_result(page: &mut Page, trial: &PatchTrial, condition: &str) {
-    let (tone, word) = verdict_label(trial.verdict);
-    let seeds = format!("{} of {} failed", format_count(trial.figures.failing), counted(trial.figures.seeds, "seed"));
+    let (tone, word) = verdict_tone_and_label(trial.verdict);
+    let seeds = failed_seeds_text(&trial.figures);
     page.styled_line(tone, &format!("  {word}"), &format!(" {condition}: {seeds}"));
     if !trial.affected.is_empty() {
-        page.paragraph(
-            "    ",
-            &format!(
-                "still at risk of dropping requests: {}",
-                abbreviated_list(&trial.affected, MAX_LISTED_OBJECT_NAMES, "more workload")
-            ),
-        );
+        let workloads = abbreviated_list(&trial.affected, MAX_LISTED_OBJECT_NAMES, "more workload");
+        page.paragraph("    ", &format!("still at risk of dropping requests: {workloads}"));
     } else if let Some(objection) = trial.caveats.objection().filter(|_| trial.figures.failing == 0) {
         page.paragraph("    ", &objection);
     } else if let Some(reason) = &trial.reason {

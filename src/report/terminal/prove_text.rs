@@ -9,9 +9,8 @@ use crate::prove::counterexample::Counterexample;
 use crate::prove::report::{ProofStage, SearchMethod};
 use crate::prove::shortcuts::ShortcutChecks;
 use crate::report::figures::{counted, format_count, format_duration, instant, reformat_timestamp};
-use crate::report::layout::command;
-use crate::report::layout::look::DEFAULT_COLUMNS;
-use crate::report::layout::page::{Page, Tone, clamp_width};
+use crate::report::layout::look::{DEFAULT_COLUMNS, TerminalStyle};
+use crate::report::layout::page::{Page, Tone, verdict_tone_and_label};
 use crate::report::sections::finding_list::{self, FindingListOptions};
 use crate::report::sections::{caveats, risk_text};
 use crate::sim::outcome::Verdict;
@@ -28,11 +27,11 @@ pub fn render(proof: &Proof, style: &Style) -> String {
 
 /// Renders the report of a proof (a search over seeds and faults) for a terminal that is `columns` wide.
 pub fn render_within(proof: &Proof, style: &Style, columns: usize) -> String {
-    let mut page = Page::with_width(clamp_width(columns), style.color);
+    let mut page = Page::new(TerminalStyle { color: style.color, columns });
     print_verdict(&mut page, proof);
     if !proof.findings.is_empty() {
         page.blank_line();
-        let listing = FindingListOptions { shows_lost_requests: false, lists_all: false };
+        let listing = FindingListOptions::default();
         finding_list::print_findings_section(&mut page, &proof.findings.iter().collect_vec(), listing);
     }
     risk_text::print_plan_flaws(&mut page, proof);
@@ -50,10 +49,7 @@ pub fn render_within(proof: &Proof, style: &Style, columns: usize) -> String {
     print_failure_probability(&mut page, proof);
     print_objectives(&mut page, proof);
     print_control_runs(&mut page, proof);
-    if !style.command.is_empty() {
-        page.blank_line();
-        page.verbatim(&command::shell_quoted_lines("reproduce:", &style.command));
-    }
+    page.reproduce_command("reproduce:", &style.command);
     page.finish()
 }
 
@@ -75,7 +71,7 @@ fn proof_next_steps(proof: &Proof) -> Vec<String> {
         (Verdict::Undecided, _) => caveats::advice_for_undecided_verdict(&proof.caveats)
             .filter(|_| proof.undecided.is_empty())
             .unwrap_or("To reach a verdict, run again with more --seeds, a longer --time-budget or a higher --bound."),
-        (Verdict::Holds, _) if proof.checks.iter().any(|look| look.rule == NO_CLIENTS) => {
+        (Verdict::Holds, _) if proof.checks.iter().any(|style| style.rule == NO_CLIENTS) => {
             "The scenario sends no requests, so request loss was not tested. Add traffic to a workload as described \
              under CHECKS below."
         }
@@ -91,14 +87,10 @@ fn proof_next_steps(proof: &Proof) -> Vec<String> {
 }
 
 fn print_verdict(page: &mut Page, proof: &Proof) {
-    let (tone, head) = match proof.verdict {
-        Verdict::Holds => (Tone::Success, "✓ HOLDS: "),
-        Verdict::Refuted => (Tone::Failure, "✗ REFUTED: "),
-        Verdict::Undecided => (Tone::Warning, "? UNDECIDED: "),
-    };
-    page.styled_line(tone, head, &format!("{}, {}", proof.scenario.name, proof.strategy));
-    // Print the summary sentence if the verdict is undecided or there are no results by fault count. In other cases
-    // those results and the list of avoidable harm from faults explain the verdict.
+    let (tone, label) = verdict_tone_and_label(proof.verdict);
+    page.styled_line(tone, &format!("{label}: "), &format!("{}, {}", proof.scenario.name, proof.strategy));
+    // Print the proof's one-sentence summary only if it is undecided or has no results per number of faults (`levels`).
+    // Otherwise the sections below explain the verdict.
     if proof.verdict == Verdict::Undecided || proof.levels.is_empty() {
         page.paragraph("  ", &proof.finding);
     }
@@ -130,23 +122,21 @@ fn describe_fault_search_scope(proof: &Proof) -> String {
 }
 
 fn print_failure_cause(page: &mut Page, counterexample: &Counterexample) {
-    let own = &counterexample.plans_own;
-    page.heading("WHY", &format!("failure in the original scenario, seed {}", own.seed));
-    page.paragraph("  ", &own.message);
-    for fault in &own.faults {
+    let failing_run = &counterexample.plans_own;
+    page.heading("WHY", &format!("failure in the original scenario, seed {}", failing_run.seed));
+    page.paragraph("  ", &failing_run.message);
+    for fault in &failing_run.faults {
         page.paragraph("  fault: ", fault);
     }
-    for line in &own.chain {
+    for line in &failing_run.chain {
         page.line(&format!("  {}", reformat_timestamp(line)));
     }
 }
 
 fn print_counterexample(page: &mut Page, counterexample: &Counterexample) {
     let how = if counterexample.tries == 0 { "not minimized" } else { "minimized scenario" };
-    page.heading(
-        "COUNTEREXAMPLE",
-        &format!("{how}: violates {} at {}", counterexample.law, instant(counterexample.at_s)),
-    );
+    let summary = format!("{how}: violates {} at {}", counterexample.law, instant(counterexample.at_s));
+    page.heading("COUNTEREXAMPLE", &summary);
     match counterexample.shrunk.len() {
         0 if counterexample.tries == 0 => {}
         0 => page.paragraph("  ", "the scenario could not be reduced any further"),
@@ -175,16 +165,13 @@ fn print_search_stages(page: &mut Page, proof: &Proof) {
     for stage in &proof.stages {
         let faults = risk_text::fault_count_label(stage.faults);
         page.paragraph(&format!("  {faults:<9} "), &proof_stage_summary(stage, proof));
-        let tally = &stage.tally;
-        for (kinds, counts) in
-            tally.by_kind.iter().filter(|(_, counts)| counts.refuted > 0).take(MAX_LISTED_FAULT_KINDS)
-        {
+        let failing = stage.tally.by_kind.iter().filter(|(_, counts)| counts.refuted > 0).collect_vec();
+        for (kinds, counts) in failing.iter().take(MAX_LISTED_FAULT_KINDS) {
             let of =
                 format!("{} of {} runs with {kinds} failed", format_count(counts.refuted), format_count(counts.runs));
             page.paragraph("            - ", &of);
         }
-        let left =
-            tally.by_kind.values().filter(|counts| counts.refuted > 0).count().saturating_sub(MAX_LISTED_FAULT_KINDS);
+        let left = failing.len().saturating_sub(MAX_LISTED_FAULT_KINDS);
         page.append_omitted_count("            ", left, " fault kinds with failing runs");
     }
 }
@@ -202,8 +189,7 @@ fn proof_stage_summary(stage: &ProofStage, proof: &Proof) -> String {
             let decided = match stage.decision {
                 Some("below") => format!("the failure rate is below {}", proof.scope.bound),
                 Some(_) => format!("the failure rate is above {}", proof.scope.bound),
-                // One failing run is enough to refute the plan, so a failure rate is estimated only with
-                // `--faults-per-hour`.
+                // Without `--faults-per-hour`, the first failing run ends the search, so no failure rate was estimated.
                 None if tally.refuted > 0 => {
                     "the upgrade plan is refuted; its failure rate was not estimated".to_owned()
                 }
@@ -222,20 +208,20 @@ fn proof_stage_summary(stage: &ProofStage, proof: &Proof) -> String {
             let every =
                 if stage.every > 1 { format!(", testing 1 in {} injection times", stage.every) } else { String::new() };
             let before = format_count(stage.placements_before.unwrap_or_default());
-            let whole = if stage.complete { "" } else { " (search incomplete)" };
+            let incomplete_note = if stage.complete { "" } else { " (search incomplete)" };
             let run = match stage.alike {
                 _ if proof.stopped_after_screening => {
-                    format!("a sample of {} simulated{whole}", format_count(tally.runs))
+                    format!("a sample of {} simulated{incomplete_note}", format_count(tally.runs))
                 }
-                None => format!("{} simulated to the end{whole}", format_count(tally.runs)),
+                None => format!("{} simulated to the end{incomplete_note}", format_count(tally.runs)),
                 Some(alike) => {
                     let stands = match alike.left_out {
                         0 => String::new(),
                         more => format!(", representing {} more equivalent ones", format_count(more)),
                     };
                     format!(
-                        "{} simulated{whole}{stands}: {} until the cluster recovered and the rest to the end, \
-                         including a random sample of {} as a cross-check",
+                        "{} simulated{incomplete_note}{stands}: {} until the cluster recovered and the rest to the \
+                         end, including a random sample of {} as a cross-check",
                         format_count(tally.runs),
                         format_count(tally.followed),
                         format_count(alike.checked)
@@ -254,8 +240,8 @@ fn proof_stage_summary(stage: &ProofStage, proof: &Proof) -> String {
 /// The fault search stops runs at recovery and skips equivalent faults. Describes whether a random sample of runs
 /// without those shortcuts gave the same results.
 fn shortcut_validation_summary(proof: &Proof) -> String {
-    let found = ShortcutChecks::of(&proof.batches);
-    let mut told = match (found.both_ways, found.refuted_to_the_end, found.refuted_until_over) {
+    let checks = ShortcutChecks::of(&proof.batches);
+    let mut summary = match (checks.both_ways, checks.refuted_to_the_end, checks.refuted_until_over) {
         (0, ..) => String::new(),
         (runs, whole, followed) if whole == followed => {
             format!(
@@ -268,14 +254,15 @@ fn shortcut_validation_summary(proof: &Proof) -> String {
              recovery"
         ),
     };
-    if !found.missed_kinds.is_empty() {
-        told += &format!("; only the random sample found failures with {}", found.missed_kinds.join(", "));
+    if !checks.missed_kinds.is_empty() {
+        summary += &format!("; only the random sample found failures with {}", checks.missed_kinds.join(", "));
     }
-    let missed = !found.missed_kinds.is_empty() || found.refuted_to_the_end > found.refuted_until_over;
-    told + if missed { "; --all may find more failures" } else { "" }
+    let missed = !checks.missed_kinds.is_empty() || checks.refuted_to_the_end > checks.refuted_until_over;
+    summary + if missed { "; --all may find more failures" } else { "" }
 }
 
-/// Summarizes the search over pairs of faults, which covered `first_fault_count` choices of the first fault.
+/// Summarizes the search stage that injects two faults per run. `first_fault_count` is the number of different
+/// injections that were tried as the earlier of the two.
 fn fault_pairs_summary(stage: &ProofStage, proof: &Proof, first_fault_count: u64, refuted: &str) -> String {
     let tally = &stage.tally;
     let before = format_count(stage.placements_before.unwrap_or_default());
@@ -323,12 +310,12 @@ fn print_objectives(page: &mut Page, proof: &Proof) {
     page.heading("OBJECTIVES", "");
     for held in &proof.objectives {
         let faults = risk_text::fault_count_label(held.faults);
-        let own = if held.own { "" } else { " (default objective for runs with faults)" };
-        page.paragraph(&format!("  {faults:<9} "), &format!("{}{own}", held.says.join("; ")));
+        let default_note = if held.own { "" } else { " (default objective for runs with faults)" };
+        page.paragraph(&format!("  {faults:<9} "), &format!("{}{default_note}", held.says.join("; ")));
     }
 }
 
-/// Prints the time at risk that each fault causes without an upgrade and during the upgrade.
+/// Prints a table of how long each fault puts requests at risk of being dropped, without an upgrade and during one.
 fn print_control_runs(page: &mut Page, proof: &Proof) {
     if proof.quiet_day.is_empty() {
         return;
@@ -336,9 +323,14 @@ fn print_control_runs(page: &mut Page, proof: &Proof) {
     page.heading("CONTROL RUNS", "longest time at risk of dropping requests, by fault");
     page.styled_line(Tone::Dim, &format!("  {:<32} {:>13} {:>13}", "fault", "no upgrade", "with upgrade"), "");
     let shown = proof.quiet_day.len().min(MAX_LISTED_FAULT_KINDS);
-    for day in &proof.quiet_day[..shown] {
-        let at_rest = if day.lasts { "no recovery".to_owned() } else { format_duration(day.exposed_s) };
-        page.line(&format!("  {:<32} {at_rest:>13} {:>13}", day.faults, format_duration(day.in_upgrade_s)));
+    for comparison in &proof.quiet_day[..shown] {
+        let without_upgrade =
+            if comparison.lasts { "no recovery".to_owned() } else { format_duration(comparison.exposed_s) };
+        page.line(&format!(
+            "  {:<32} {without_upgrade:>13} {:>13}",
+            comparison.faults,
+            format_duration(comparison.in_upgrade_s)
+        ));
     }
     page.append_omitted_count("  ", proof.quiet_day.len() - shown, " fault kinds");
 }
