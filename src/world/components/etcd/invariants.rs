@@ -3,7 +3,7 @@
 
 use super::Etcd;
 use super::log::{LogIndex, RaftLog, Term};
-use super::membership::EtcdMemberSet;
+use super::member::EtcdMemberSet;
 use crate::base::Time;
 
 /// Number of past terms for which votes are kept to detect double voting. This is ample, because a candidate waits only

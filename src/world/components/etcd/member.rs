@@ -3,9 +3,11 @@
 use super::delays::{DiskWriteKind, EtcdSettings};
 use super::leader_state::LeaderState;
 use super::log::{LogIndex, RaftLog, Term, drop_leading_done_items_but_last};
-use super::membership::EtcdMemberSet;
 use crate::base::{Span, Time, Version};
 use crate::world::messages::effects::Ctx;
+
+/// A set of etcd members as a bit mask: bit `i` is member `i`.
+pub(super) type EtcdMemberSet = u64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum EtcdProcessState {

@@ -9,7 +9,7 @@
 //! times out.
 
 use super::log::LogIndex;
-use super::member::EtcdProcessState;
+use super::member::{EtcdMemberSet, EtcdProcessState};
 use super::peer_connections::StreamCloseReason;
 use super::{Etcd, EtcdEvent};
 use crate::base::{Span, Time, Version};
@@ -19,9 +19,6 @@ use crate::world::messages::effects::Ctx;
 use crate::world::messages::fact::Fact;
 use crate::world::messages::membership::{MemberChange, MemberRefusal, Membership};
 use crate::world::messages::reported::MemberList;
-
-/// A set of etcd members as a bit mask: bit `i` is member `i`.
-pub(super) type EtcdMemberSet = u64;
 
 /// How long a peer must have been connected to count as healthy for a membership change. Source: etcd `server.go`,
 /// HealthInterval.
