@@ -1,10 +1,11 @@
 //! Invalid input to the CLI: every mistake is reported, no output is written, and the command never hangs.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use crate::common;
+use crate::common::{self, TestDir, files_under, repository_root};
+use crate::harness::{CommandOutput, collapse_whitespace, output_of, rollproof};
 
 /// A command that is still running after this many polls (two minutes) counts as hung. Most input is rejected in
 /// milliseconds, but reading more workloads than the limit takes seconds on a busy machine.
@@ -12,38 +13,34 @@ const MAX_POLLS_FOR_EXIT: u32 = 24_000;
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A temporary directory for a scenario file and the command's output.
-struct ScenarioDir {
-    folder: tempfile::TempDir,
-}
+struct ScenarioDir(TestDir);
 
 impl ScenarioDir {
     fn new() -> ScenarioDir {
-        ScenarioDir { folder: tempfile::tempdir().expect("there is room") }
+        ScenarioDir(TestDir::new())
     }
 
     fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.0.join(name)
     }
 
     fn write_scenario(&self, bytes: impl AsRef<[u8]>) -> PathBuf {
-        let path = self.path("plan.toml");
-        std::fs::write(&path, bytes).expect("it can be written");
-        path
+        self.0.write("plan.toml", bytes)
     }
 
     /// Runs `rollproof run` with `--out` in this directory.
-    fn run(&self, scenario: &Path, extra_args: &[&str]) -> Output {
-        let mut command = piped_rollproof_command();
-        command.arg("run").arg(scenario).args(extra_args).arg("--out").arg(self.path("out"));
+    fn run(&self, scenario: &Path, extra_args: &[&str]) -> CommandOutput {
+        let mut command = rollproof(&["run"]);
+        command.arg(scenario).args(extra_args).arg("--out").arg(self.path("out")).current_dir(repository_root());
         output_with_timeout(command)
     }
 
     /// Asserts that `rollproof run` rejects the input cleanly with exit code 2, and returns its stderr.
     fn expect_rejected(&self, scenario: &Path, extra_args: &[&str]) -> String {
         let ended = self.run(scenario, extra_args);
-        let said = utf8_text(&ended.stderr);
-        assert_eq!(ended.status.code(), Some(2), "{extra_args:?}: {said}");
-        assert!(ended.stdout.is_empty(), "{extra_args:?}: {}", utf8_text(&ended.stdout));
+        let said = ended.stderr;
+        assert_eq!(ended.code, Some(2), "{extra_args:?}: {said}");
+        assert!(ended.stdout.is_empty(), "{extra_args:?}: {}", ended.stdout);
         assert!(!self.path("out").exists(), "{extra_args:?} left output");
         assert!(said.contains("error") && !said.contains("panicked") && !said.contains("RUST_BACKTRACE"), "{said}");
         assert!(said.chars().all(|c| c == '\n' || !c.is_control()), "{said:?}");
@@ -51,39 +48,21 @@ impl ScenarioDir {
     }
 }
 
-/// Collapses line breaks and other whitespace into single spaces.
-fn unwrap_lines(output: &str) -> String {
-    output.split_whitespace().collect::<Vec<_>>().join(" ")
-}
-
-fn piped_rollproof_command() -> Command {
-    let mut command = common::rollproof();
-    command.current_dir(env!("CARGO_MANIFEST_DIR")).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    command
-}
-
 /// Runs the command to completion, and panics if it hangs.
-fn output_with_timeout(mut command: Command) -> Output {
-    let mut child = command.spawn().expect("the command starts");
-    let mut looks = 0;
+fn output_with_timeout(mut command: Command) -> CommandOutput {
+    let piped = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = piped.spawn().expect("the command starts");
+    let mut polls = 0;
     // The output is short, so the pipes cannot fill up before the command exits.
-    while child.try_wait().expect("it can be waited for").is_none() && looks < MAX_POLLS_FOR_EXIT {
-        looks += 1;
+    while child.try_wait().expect("it can be waited for").is_none() && polls < MAX_POLLS_FOR_EXIT {
+        polls += 1;
         std::thread::sleep(POLL_INTERVAL);
     }
     if child.try_wait().expect("it can be waited for").is_none() {
         child.kill().expect("it can be stopped");
         panic!("{command:?} does not end");
     }
-    child.wait_with_output().expect("it has ended")
-}
-
-fn utf8_text(bytes: &[u8]) -> String {
-    String::from_utf8(bytes.to_vec()).expect("output is UTF-8")
-}
-
-fn shipped_path(name: &str) -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("scenarios").join(format!("{name}.toml"))
+    child.wait_with_output().expect("it has ended").into()
 }
 
 /// A minimal valid scenario, followed by the lines in `extra_toml`.
@@ -116,8 +95,8 @@ kind = "node-poweroff"
 
 #[test]
 fn all_errors_are_reported_at_once_with_location_caret_and_help() {
-    let desk = ScenarioDir::new();
-    let said = desk.expect_rejected(&desk.write_scenario(SCENARIO_WITH_TEN_MISTAKES), &[]);
+    let dir = ScenarioDir::new();
+    let said = dir.expect_rejected(&dir.write_scenario(SCENARIO_WITH_TEN_MISTAKES), &[]);
     let places = ["3:36", "5:12", "6:1", "9:9", "11:12", "12:9", "13:14", "14:24", "14:45", "16:8", "18:8"];
     for place in places {
         assert!(said.contains(&format!("plan.toml:{place}: error[E")), "{place} in:\n{said}");
@@ -134,9 +113,9 @@ fn all_errors_are_reported_at_once_with_location_caret_and_help() {
 
 #[test]
 fn diagnostics_fit_into_80_columns() {
-    let desk = ScenarioDir::new();
-    let said = desk
-        .expect_rejected(&desk.write_scenario(SCENARIO_WITH_TEN_MISTAKES), &["--set", "cluster.version.to=\"1.19.0\""]);
+    let dir = ScenarioDir::new();
+    let said = dir
+        .expect_rejected(&dir.write_scenario(SCENARIO_WITH_TEN_MISTAKES), &["--set", "cluster.version.to=\"1.19.0\""]);
     for line in said.lines() {
         assert!(line.chars().count() <= 80, "{line}");
     }
@@ -144,9 +123,9 @@ fn diagnostics_fit_into_80_columns() {
 
 #[test]
 fn empty_scenario_reports_every_required_key() {
-    let desk = ScenarioDir::new();
+    let dir = ScenarioDir::new();
     for nothing in ["", "\n", "# only a comment\n"] {
-        let said = desk.expect_rejected(&desk.write_scenario(nothing), &[]);
+        let said = dir.expect_rejected(&dir.write_scenario(nothing), &[]);
         for key in ["schema", "cluster", "strategy"] {
             assert!(said.contains(&format!("`{key}` is missing")), "{said}");
         }
@@ -155,22 +134,22 @@ fn empty_scenario_reports_every_required_key() {
 
 #[test]
 fn binary_and_invalid_utf8_files_are_rejected() {
-    let desk = ScenarioDir::new();
+    let dir = ScenarioDir::new();
     for (bytes, word) in [
         (b"schema = \xff1\n".to_vec(), "UTF-8"),
         (b"schema\0 = 1".to_vec(), "1:7"),
         (b"PK\x03\x04\x14\0\0\0\x08\0plan.toml".to_vec(), "is a zip archive, not a text file"),
         (b"\x80\x02}q\0(X\x06\0\0\0schema".to_vec(), "the file is binary, not text"),
     ] {
-        let said = desk.expect_rejected(&desk.write_scenario(bytes), &[]);
-        assert!(unwrap_lines(&said).contains(word), "{word} in:\n{said}");
+        let said = dir.expect_rejected(&dir.write_scenario(bytes), &[]);
+        assert!(collapse_whitespace(&said).contains(word), "{word} in:\n{said}");
     }
 }
 
 /// `>` in Windows PowerShell writes UTF-16, and some editors start UTF-8 with a byte order mark.
 #[test]
 fn utf8_and_utf16_scenarios_give_the_same_result() {
-    let desk = ScenarioDir::new();
+    let dir = ScenarioDir::new();
     let plan = minimal_scenario("# Größe\r\n");
     let units: Vec<u16> = format!("\u{feff}{plan}").encode_utf16().collect();
     let saved = [
@@ -179,32 +158,28 @@ fn utf8_and_utf16_scenarios_give_the_same_result() {
         units.iter().flat_map(|unit| unit.to_le_bytes()).collect(),
         units.iter().flat_map(|unit| unit.to_be_bytes()).collect(),
     ];
-    let results = saved.map(|bytes| {
-        let ended = desk.run(&desk.write_scenario(bytes), &["--output", "json"]);
-        assert_eq!(ended.status.code(), Some(0), "{}", utf8_text(&ended.stderr));
-        utf8_text(&ended.stdout)
-    });
+    let results = saved.map(|bytes| dir.run(&dir.write_scenario(bytes), &["--output", "json"]).assert_code(0).stdout);
     assert!(results.iter().all(|result| *result == results[0]), "{results:?}");
 }
 
 #[test]
 fn oversized_and_deeply_nested_scenarios_are_rejected() {
-    let desk = ScenarioDir::new();
-    let said = desk.expect_rejected(&desk.write_scenario(vec![b'#'; (64 << 20) + 1]), &[]);
+    let dir = ScenarioDir::new();
+    let said = dir.expect_rejected(&dir.write_scenario(vec![b'#'; (64 << 20) + 1]), &[]);
     assert!(said.contains("MiB") || said.contains("bytes"), "{said}");
     for deep in ["[".repeat(100_000), "{a=".repeat(100_000)] {
-        let said = desk.expect_rejected(&desk.write_scenario(format!("a = {deep}")), &[]);
-        assert!(unwrap_lines(&said).contains("nested deeper"), "{said}");
+        let said = dir.expect_rejected(&dir.write_scenario(format!("a = {deep}")), &[]);
+        assert!(collapse_whitespace(&said).contains("nested deeper"), "{said}");
     }
     let many =
         (0..=rollproof::scenario::MAX_APPS).map(|index| format!("[app.a{index}]\nreplicas = 0\n")).collect::<String>();
-    let said = desk.expect_rejected(&desk.write_scenario(minimal_scenario(&many)), &[]);
+    let said = dir.expect_rejected(&dir.write_scenario(minimal_scenario(&many)), &[]);
     assert!(said.contains("MAX_APPS"), "{said}");
 }
 
 #[test]
 fn each_invalid_scenario_value_gives_exactly_one_error() {
-    let desk = ScenarioDir::new();
+    let dir = ScenarioDir::new();
     for (lines, said) in [
         ("cpu = nan", "finite"),
         ("traffic.all = { from = \"pool:workers\", rps = inf }", "finite"),
@@ -225,15 +200,15 @@ fn each_invalid_scenario_value_gives_exactly_one_error() {
         ("[[node_pool]]\nname = \"workers\"", "duplicate node pool name `workers`"),
         ("[limits]\nhorizon = \"0s\"", "at least 1ms"),
     ] {
-        let found = desk.expect_rejected(&desk.write_scenario(minimal_scenario(lines)), &[]);
-        assert!(unwrap_lines(&found).contains(said), "{lines}: {said} in:\n{found}");
+        let found = dir.expect_rejected(&dir.write_scenario(minimal_scenario(lines)), &[]);
+        assert!(collapse_whitespace(&found).contains(said), "{lines}: {said} in:\n{found}");
         assert_eq!(found.matches(": error[E").count(), 1, "{lines}:\n{found}");
     }
 }
 
 #[test]
 fn errors_in_set_overrides_point_at_the_argument() {
-    let desk = ScenarioDir::new();
+    let dir = ScenarioDir::new();
     for (argument, said) in [
         ("cluster.control_plane.replicas=0", "from 1 to 9"),
         ("node_pool.workers.count=1000000", "MAX_NODES"),
@@ -248,9 +223,9 @@ fn errors_in_set_overrides_point_at_the_argument() {
         ("cluster.version.to=\"1.14.9\"", "cannot downgrade"),
         ("cluster.version.to=\"2.0.0\"", "major version"),
     ] {
-        let found = desk.expect_rejected(&shipped_path("book-ch18"), &["--set", argument]);
+        let found = dir.expect_rejected(&common::path("book-ch18"), &["--set", argument]);
         assert!(
-            found.contains("--set #1:1:") && unwrap_lines(&found).contains(said),
+            found.contains("--set #1:1:") && collapse_whitespace(&found).contains(said),
             "{argument}: {said} in:\n{found}"
         );
         assert!(found.contains('^'), "{found}");
@@ -259,9 +234,10 @@ fn errors_in_set_overrides_point_at_the_argument() {
 
 #[test]
 fn skipping_a_minor_version_is_rejected_citing_the_skew_policy() {
-    let desk = ScenarioDir::new();
-    let said =
-        unwrap_lines(&desk.expect_rejected(&shipped_path("book-ch18"), &["--set", "cluster.version.to=\"1.16.0\""]));
+    let dir = ScenarioDir::new();
+    let said = collapse_whitespace(
+        &dir.expect_rejected(&common::path("book-ch18"), &["--set", "cluster.version.to=\"1.16.0\""]),
+    );
     assert!(said.starts_with("--set #1:1:20: error[E0202]: "), "{said}");
     assert!(said.contains("version skew policy") && said.contains("upgrade to 1.15 first"), "{said}");
     assert!(said.contains("^^^^^^^^"), "{said}");
@@ -269,9 +245,9 @@ fn skipping_a_minor_version_is_rejected_citing_the_skew_policy() {
 
 #[test]
 fn directories_and_missing_paths_are_rejected_briefly() {
-    let desk = ScenarioDir::new();
-    for path in [desk.folder.path().to_path_buf(), desk.path("missing.toml"), PathBuf::from("")] {
-        let said = desk.expect_rejected(&path, &[]);
+    let dir = ScenarioDir::new();
+    for path in [dir.0.path().to_path_buf(), dir.path("missing.toml"), PathBuf::from("")] {
+        let said = dir.expect_rejected(&path, &[]);
         assert!(said.lines().count() <= 6, "{said}");
     }
 }
@@ -279,12 +255,12 @@ fn directories_and_missing_paths_are_rejected_briefly() {
 #[test]
 #[cfg(unix)]
 fn pipes_and_devices_are_refused_without_being_read() {
-    let desk = ScenarioDir::new();
-    let pipe = desk.path("pipe.toml");
+    let dir = ScenarioDir::new();
+    let pipe = dir.path("pipe.toml");
     let made = Command::new("mkfifo").arg(&pipe).status().expect("Unix has mkfifo");
     assert!(made.success());
     for path in [pipe, PathBuf::from("/dev/zero"), PathBuf::from("/dev/null")] {
-        let said = desk.expect_rejected(&path, &[]);
+        let said = dir.expect_rejected(&path, &[]);
         assert!(said.contains("not a regular file"), "{said}");
     }
 }
@@ -297,45 +273,43 @@ fn run_exit_code_reflects_the_verdict_or_write_error() {
         ("book-ch18", &["--set", "limits.horizon=\"5m\""][..], 3),
         ("book-ch18", &["--set", "limits.events=100"][..], 3),
     ] {
-        let desk = ScenarioDir::new();
-        let ended = desk.run(&shipped_path(scenario), more);
-        assert_eq!(ended.status.code(), Some(code), "{scenario} {more:?}: {}", utf8_text(&ended.stderr));
-        assert!(!ended.stdout.is_empty() && desk.path("out").exists(), "{scenario} {more:?}");
+        let dir = ScenarioDir::new();
+        let ended = dir.run(&common::path(scenario), more);
+        assert_eq!(ended.code, Some(code), "{scenario} {more:?}: {}", ended.stderr);
+        assert!(!ended.stdout.is_empty() && dir.path("out").exists(), "{scenario} {more:?}");
     }
-    let desk = ScenarioDir::new();
-    std::fs::write(desk.path("out"), "").expect("it can be written");
-    let ended = desk.run(&shipped_path("book-ch18"), &[]);
-    assert_eq!(ended.status.code(), Some(5), "{}", utf8_text(&ended.stderr));
+    let dir = ScenarioDir::new();
+    dir.0.write("out", "");
+    dir.run(&common::path("book-ch18"), &[]).assert_code(5);
 }
 
 #[test]
 #[cfg(unix)]
 fn run_exits_quietly_on_a_broken_pipe() {
-    let desk = ScenarioDir::new();
+    let dir = ScenarioDir::new();
     let line = "\"$0\" run scenarios/book-ch18.toml --quiet --out \"$1\" -o json | head -1";
     let mut command = Command::new("sh");
-    command.current_dir(env!("CARGO_MANIFEST_DIR")).args(["-c", line, env!("CARGO_BIN_EXE_rollproof")]);
-    let ended = command.arg(desk.path("out")).output().expect("there is a shell");
-    assert_eq!((utf8_text(&ended.stdout).as_str(), utf8_text(&ended.stderr).as_str()), ("{\n", ""));
+    command.current_dir(repository_root()).args(["-c", line, env!("CARGO_BIN_EXE_rollproof")]);
+    let ended = output_of(command.arg(dir.path("out")));
+    assert_eq!((ended.stdout.as_str(), ended.stderr.as_str()), ("{\n", ""));
 }
 
 #[test]
 fn control_characters_and_markup_in_names_are_escaped_in_all_output() {
     const INJECTION_STRINGS: [&str; 4] = ["<script>", "\u{1b}[31m", "\u{202e}", "\u{2066}"];
-    let desk = ScenarioDir::new();
+    let dir = ScenarioDir::new();
     let about = minimal_scenario("[app.\"<script>\\u001b[31m\\u202e\"]\nreplicas = 1\n");
-    let said = desk.expect_rejected(&desk.write_scenario(about), &[]);
+    let said = dir.expect_rejected(&dir.write_scenario(about), &[]);
     assert!(INJECTION_STRINGS[1..].iter().all(|hostile| !said.contains(hostile)), "{said:?}");
     let name = format!("x{}.toml", INJECTION_STRINGS.concat());
-    let path = desk.path(&name);
-    std::fs::write(&path, minimal_scenario("traffic.all = { from = \"pool:workers\" }\n")).expect("it can be written");
-    let ended = desk.run(&path, &["-o", "json"]);
-    assert!(matches!(ended.status.code(), Some(0 | 1)), "{}", utf8_text(&ended.stderr));
-    for written in [utf8_text(&ended.stdout), utf8_text(&ended.stderr)] {
+    let path = dir.0.write(name, minimal_scenario("traffic.all = { from = \"pool:workers\" }\n"));
+    let ended = dir.run(&path, &["-o", "json"]);
+    assert!(matches!(ended.code, Some(0 | 1)), "{}", ended.stderr);
+    for written in [ended.stdout, ended.stderr] {
         assert!(INJECTION_STRINGS[1..].iter().all(|hostile| !written.contains(hostile)), "{written:?}");
     }
     let mut found = 0;
-    for file in files_below(&desk.path("out")) {
+    for file in files_under(&dir.path("out")) {
         let Ok(page) = std::fs::read_to_string(&file) else { continue };
         assert!(INJECTION_STRINGS[1..].iter().all(|hostile| !page.contains(hostile)), "{file:?}");
         let markup = file.extension().is_some_and(|end| end == "svg");
@@ -345,47 +319,27 @@ fn control_characters_and_markup_in_names_are_escaped_in_all_output() {
     assert!(found >= 3, "{found} files");
 }
 
-fn files_below(folder: &Path) -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    for entry in std::fs::read_dir(folder).expect("it is there").flatten() {
-        match entry.path() {
-            path if path.is_dir() => found.extend(files_below(&path)),
-            path => found.push(path),
-        }
-    }
-    found
-}
-
 #[test]
 fn shipped_scenarios_pass_check_and_their_resolved_form_runs_identically() {
-    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("scenarios");
+    let folder = repository_root().join("scenarios");
     let all: Vec<PathBuf> =
-        files_below(&folder).into_iter().filter(|path| path.extension().is_some_and(|end| end == "toml")).collect();
+        files_under(&folder).into_iter().filter(|path| path.extension().is_some_and(|end| end == "toml")).collect();
     assert!(all.len() >= 9);
     for path in all {
-        let check = |more: &[&str]| {
-            piped_rollproof_command().arg("check").arg(&path).args(more).output().expect("the command starts")
-        };
-        let plain = check(&[]);
-        assert_eq!(plain.status.code(), Some(0), "{path:?}: {}", utf8_text(&plain.stderr));
-        let printed = check(&["--resolved"]);
-        assert_eq!(printed.status.code(), Some(0), "{path:?}: {}", utf8_text(&printed.stderr));
+        let check =
+            |more: &[&str]| output_of(rollproof(&["check"]).arg(&path).args(more).current_dir(repository_root()));
+        let [plain, printed] = [check(&[]), check(&["--resolved"])];
+        assert_eq!([plain.code, printed.code], [Some(0); 2], "{path:?}: {}{}", plain.stderr, printed.stderr);
         if path.parent() != Some(&folder) {
             // The scenarios in subfolders include large benchmarks, so only check that they load.
             continue;
         }
-        let desk = ScenarioDir::new();
+        let dir = ScenarioDir::new();
         let digest = |path: &Path| {
-            let ended = piped_rollproof_command()
-                .args(["run", "-o", "json"])
-                .arg(path)
-                .arg("--out")
-                .arg(desk.path("out"))
-                .output();
-            let ended = ended.expect("the command starts");
-            let result: serde_json::Value = serde_json::from_slice(&ended.stdout).expect("the result is JSON");
-            result["digest"].as_str().expect("there is one").to_owned()
+            let mut command = rollproof(&["run", "-o", "json"]);
+            command.arg(path).arg("--out").arg(dir.path("out")).current_dir(repository_root());
+            output_of(&mut command).json()["digest"].as_str().expect("there is one").to_owned()
         };
-        assert_eq!(digest(&path), digest(&desk.write_scenario(&printed.stdout)), "{path:?}");
+        assert_eq!(digest(&path), digest(&dir.write_scenario(&printed.stdout)), "{path:?}");
     }
 }

@@ -1,84 +1,79 @@
 //! `prove --baseline`: a regression against the saved baseline fails, and an equal or better result passes.
 
-use std::path::Path;
-use std::process::Command;
+use crate::common::{self, TestDir};
+use crate::harness::{CommandOutput, output_of};
 
-/// Runs a short proof with the extra arguments `extra_args`, and compares it with `base.json` in `working_dir`.
-fn run_short_proof(working_dir: &Path, extra_args: &[&str]) -> (Option<i32>, String) {
-    prove_with_baseline("base.json", working_dir, extra_args)
+/// Runs a short proof with the arguments `extra_args`, and compares it with the baseline file `base.json` in `dir`.
+fn run_short_proof(dir: &TestDir, extra_args: &[&str]) -> CommandOutput {
+    prove_with_baseline("base.json", dir, extra_args)
 }
 
-fn prove_with_baseline(baseline: &str, home: &Path, extra_args: &[&str]) -> (Option<i32>, String) {
-    let plan = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/flaws/no-pre-stop-repaired.toml");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_rollproof"));
-    command.arg("prove").arg(plan).args(["--faults", "0", "--seeds", "30", "--bound", "0.2", "--no-static"]);
-    command.args(["--baseline", baseline, "--out", "out"]).args(extra_args).current_dir(home);
-    let ran = command.output().expect("it runs");
-    let text = String::from_utf8_lossy(&ran.stdout).into_owned() + &String::from_utf8_lossy(&ran.stderr);
-    (ran.status.code(), text)
+fn prove_with_baseline(baseline: &str, dir: &TestDir, extra_args: &[&str]) -> CommandOutput {
+    let mut command = dir.command("prove --faults 0 --seeds 30 --bound 0.2 --no-static --out out");
+    output_of(command.arg(common::path("flaws/no-pre-stop-repaired")).args(["--baseline", baseline]).args(extra_args))
 }
 
 const REMOVE_PRESTOP: [&str; 2] = ["--set", "app.web.pre_stop=\"0s\""];
 
 #[test]
 fn regression_exits_1_and_shows_the_baseline_value() {
-    let home = tempfile::tempdir().expect("there is room");
-    let (code, text) = run_short_proof(home.path(), &[]);
-    assert!(code == Some(2) && text.contains("use --update-baseline to create the baseline"), "{text}");
-    assert_eq!(run_short_proof(home.path(), &["--update-baseline"]).0, Some(0));
-    let (code, text) = run_short_proof(home.path(), &[]);
-    assert!(code == Some(0) && text.contains("BASELINE  the result matches the baseline"), "{text}");
-    let (code, text) = run_short_proof(home.path(), &REMOVE_PRESTOP);
-    assert!(code == Some(1) && text.contains("regression: requests lost in the worst run: was 0, now "), "{text}");
-    assert!(text.contains("regression: verdict: was HOLDS, now REFUTED"), "{text}");
+    let home = TestDir::new();
+    run_short_proof(&home, &[]).assert_code(2).assert_has("use --update-baseline to create the baseline");
+    run_short_proof(&home, &["--update-baseline"]).assert_code(0);
+    run_short_proof(&home, &[]).assert_code(0).assert_has("BASELINE  the result matches the baseline");
+    run_short_proof(&home, &REMOVE_PRESTOP)
+        .assert_code(1)
+        .assert_has("regression: requests lost in the worst run: was 0, now ")
+        .assert_has("regression: verdict: was HOLDS, now REFUTED");
 }
 
 #[test]
 fn refuted_baseline_passes_until_the_result_gets_worse() {
-    let home = tempfile::tempdir().expect("there is room");
-    assert_eq!(run_short_proof(home.path(), &[&REMOVE_PRESTOP[..], &["--update-baseline"]].concat()).0, Some(0));
-    assert_eq!(run_short_proof(home.path(), &REMOVE_PRESTOP).0, Some(0));
-    let (code, text) = run_short_proof(home.path(), &[]);
-    assert!(code == Some(0) && text.contains("better than the baseline"), "{text}");
+    let home = TestDir::new();
+    run_short_proof(&home, &[&REMOVE_PRESTOP[..], &["--update-baseline"]].concat()).assert_code(0);
+    run_short_proof(&home, &REMOVE_PRESTOP).assert_code(0);
+    run_short_proof(&home, &[]).assert_code(0).assert_has("better than the baseline");
     let later = ["--set", "app.web.pre_stop=\"0s\"", "--set", "app.web.traffic.new.rps=500"];
-    assert_eq!(run_short_proof(home.path(), &later).0, Some(1));
+    run_short_proof(&home, &later).assert_code(1);
 }
 
 #[test]
 fn baseline_with_other_options_or_invalid_content_is_rejected() {
-    let home = tempfile::tempdir().expect("there is room");
-    assert_eq!(run_short_proof(home.path(), &["--update-baseline"]).0, Some(0));
-    let (code, text) = run_short_proof(home.path(), &["--laws", "no-loss"]);
-    assert!(code == Some(2) && text.contains("was recorded with different `prove` options"), "{text}");
+    let home = TestDir::new();
+    run_short_proof(&home, &["--update-baseline"]).assert_code(0);
+    let text = run_short_proof(&home, &["--laws", "no-loss"])
+        .assert_code(2)
+        .assert_has("was recorded with different `prove` options")
+        .text();
     assert!(text.contains("  laws: was of the objective, now no-loss\n") && !text.contains("seeds:"), "{text}");
-    std::fs::write(home.path().join("base.json"), "{").expect("it can be written");
-    let (code, text) = run_short_proof(home.path(), &[]);
-    assert!(code == Some(2) && text.contains("not a valid baseline file"), "{text}");
-    std::fs::write(home.path().join("base.json"), r#"{"schema": 2, "plans": {}}"#).expect("it can be written");
-    let (code, text) = run_short_proof(home.path(), &[]);
-    assert!(code == Some(2) && text.contains("unsupported baseline schema version 2"), "{text}");
+    home.write("base.json", "{");
+    run_short_proof(&home, &[]).assert_code(2).assert_has("not a valid baseline file");
+    home.write("base.json", r#"{"schema": 2, "plans": {}}"#);
+    run_short_proof(&home, &[]).assert_code(2).assert_has("unsupported baseline schema version 2");
 }
 
 #[test]
 fn missing_baseline_is_reported_before_the_proof_runs() {
-    let home = tempfile::tempdir().expect("there is room");
-    let (code, text) = run_short_proof(home.path(), &[]);
-    assert!(code == Some(2) && !home.path().join("out").exists(), "{text}");
-    let (code, text) = prove_with_baseline("nowhere/base.json", home.path(), &["--update-baseline"]);
-    assert!(code == Some(5) && text.contains("directory `nowhere` does not exist"), "{text}");
+    let home = TestDir::new();
+    let text = run_short_proof(&home, &[]).assert_code(2).text();
+    assert!(!home.join("out").exists(), "{text}");
+    prove_with_baseline("nowhere/base.json", &home, &["--update-baseline"])
+        .assert_code(5)
+        .assert_has("directory `nowhere` does not exist");
 }
 
 #[test]
 fn concurrent_baseline_updates_keep_all_entries() {
-    let home = tempfile::tempdir().expect("there is room");
+    let home = TestDir::new();
     std::thread::scope(|scope| {
         for plan in 0..6 {
             let name = format!("name=\"plan-{plan}\"");
-            let home = home.path();
-            scope.spawn(move || assert_eq!(run_short_proof(home, &["--update-baseline", "--set", &name]).0, Some(0)));
+            let home = &home;
+            scope
+                .spawn(move || assert_eq!(run_short_proof(home, &["--update-baseline", "--set", &name]).code, Some(0)));
         }
     });
-    let kept = std::fs::read_to_string(home.path().join("base.json")).expect("it is there");
+    let kept = home.read("base.json");
     let kept: serde_json::Value = serde_json::from_str(&kept).expect("valid JSON");
     for key in ["plans", "flaws", "residual_risks"] {
         assert_eq!(kept[key].as_object().map(serde_json::Map::len), Some(6), "{kept}");
@@ -87,13 +82,12 @@ fn concurrent_baseline_updates_keep_all_entries() {
 
 #[test]
 fn baseline_may_have_a_bom_and_its_control_characters_are_escaped() {
-    let home = tempfile::tempdir().expect("there is room");
-    assert_eq!(run_short_proof(home.path(), &["--update-baseline"]).0, Some(0));
-    let file = home.path().join("base.json");
-    let text = std::fs::read_to_string(&file).expect("it is there");
-    std::fs::write(&file, format!("\u{feff}{text}")).expect("room");
-    assert_eq!(run_short_proof(home.path(), &[]).0, Some(0));
-    std::fs::write(&file, text.replace("faults 0", "\\u001b[31mfaults 7")).expect("room");
-    let (code, text) = run_short_proof(home.path(), &[]);
-    assert!(code == Some(2) && text.contains("\\u{1b}[31mfaults: was 7") && !text.contains('\u{1b}'), "{text}");
+    let home = TestDir::new();
+    run_short_proof(&home, &["--update-baseline"]).assert_code(0);
+    let text = home.read("base.json");
+    home.write("base.json", format!("\u{feff}{text}"));
+    run_short_proof(&home, &[]).assert_code(0);
+    home.write("base.json", text.replace("faults 0", "\\u001b[31mfaults 7"));
+    let text = run_short_proof(&home, &[]).assert_code(2).text();
+    assert!(text.contains("\\u{1b}[31mfaults: was 7") && !text.contains('\u{1b}'), "{text}");
 }

@@ -1,21 +1,21 @@
 //! Tests `rollproof compare`: variant grids, shared infrastructure, ranking and reports.
 
-use std::path::{Path, PathBuf};
-use std::sync::atomic::AtomicBool;
+use std::path::PathBuf;
 
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
+use rollproof::prove::ask;
 use rollproof::prove::compare::{Comparison, DifferenceKind, RiskOptions, Variant, compare_risks};
 use rollproof::prove::drawn::RunEnding;
 use rollproof::prove::ranking::{ComparedMetric, NoWinner};
-use rollproof::prove::{ExecOptions, NoJournal, ask};
 use rollproof::report::{compare_formats, compare_text, json};
 use rollproof::scenario::grid::{self, Grid, GridRequest};
 use rollproof::scenario::{self, Scenario, ScenarioError};
 use rollproof::sim::outcome::{UpgradeResult, Verdict};
 use serde_json::Value;
 
-use crate::common;
+use crate::common::{TestDir, assert_contains, exec_options, parse};
+use crate::harness::{collapse_whitespace, first_subdirectory};
 
 const BASE_SCENARIO_TOML: &str = r#"schema = 1
 cluster.version = { from = "1.33.4", to = "1.34.1" }
@@ -37,8 +37,7 @@ traffic.users = { from = "pool:clients", rps = 5 }
 const SEED_COUNT: u64 = 6;
 
 fn base_scenario(extra_toml: &str) -> Scenario {
-    scenario::parse("shop.toml", &format!("{BASE_SCENARIO_TOML}{extra_toml}"), &[], None)
-        .unwrap_or_else(|refused| panic!("{refused}"))
+    parse("shop.toml", &format!("{BASE_SCENARIO_TOML}{extra_toml}"), &[])
 }
 
 fn expand_grid(base: &Scenario, strategies: &[&str], vary: &[&str]) -> Result<(Grid, Vec<Scenario>), ScenarioError> {
@@ -63,9 +62,7 @@ fn run_comparison_with_risk(
     let (grid, plans) = expand_grid(&base, strategies, vary).unwrap_or_else(|refused| panic!("{refused}"));
     let variants: Vec<Variant> =
         grid.cells.iter().zip(plans).map(|(cell, plan)| Variant { name: cell.name.clone(), plan }).collect();
-    let (stop, journal) = (&AtomicBool::new(false), &mut NoJournal);
-    let mut work = ExecOptions { jobs: 1, progress: &|_, _, _| {}, stop, over: &|| false, journal };
-    compare_risks(&base, &variants, &grid, seeds, 0.95, risk, &mut work).expect("the comparison finishes")
+    compare_risks(&base, &variants, &grid, seeds, 0.95, risk, &mut exec_options(1)).expect("the comparison finishes")
 }
 
 fn variant_names(comparison: &Comparison) -> Vec<&str> {
@@ -74,7 +71,7 @@ fn variant_names(comparison: &Comparison) -> Vec<&str> {
 
 /// Renders the comparison's text report with all whitespace collapsed to single spaces.
 fn one_line_report(comparison: &Comparison) -> String {
-    compare_text::render(comparison, false).split_whitespace().collect::<Vec<_>>().join(" ")
+    collapse_whitespace(&compare_text::render(comparison, false))
 }
 
 fn grid_error(extra_toml: &str, strategies: &[&str], vary: &[&str]) -> String {
@@ -117,10 +114,8 @@ fn invalid_grids_are_refused_with_all_of_their_problems() {
     let tables = "[[variant]]\nname = 'a'\nstrategy = { name = 'eksctl', budget = 1 }\n\
                   [[variant]]\nname = 'b'\napp.web.replicsa = 2\n";
     let both = grid_error(tables, &[], &[]);
-    assert!(
-        both.contains("shop.toml:17:31") && both.contains("variant `a`: strategy `eksctl` has no setting"),
-        "{both}"
-    );
+    assert_contains(&both, "shop.toml:17:31");
+    assert_contains(&both, "variant `a`: strategy `eksctl` has no setting");
     assert!(both.contains("variant `b`: unknown key `replicsa`"), "{both}");
     assert!(grid_error(tables, &["kops", "kubeadm"], &[]).contains("variant `a` selects a strategy"));
     let twice = format!("{BASE_SCENARIO_TOML}[[variant]]\nname = 'a'\n[[variant]]\nname = 'a'\nstrategy = 'kosp'\n");
@@ -285,7 +280,7 @@ fn an_unfinished_upgrade_never_outranks_a_finished_one_that_meets_the_objectives
 fn each_compared_variant_matches_separate_runs_of_its_scenario() {
     for_all(8, prop::collection::vec(any_variant(), 2), |variants| {
         for row in compare_variants(variants.iter().enumerate(), 3).rows {
-            let plan = scenario::parse("row.toml", &row.document, &[], None).expect("a row's scenario is valid");
+            let plan = parse("row.toml", &row.document, &[]);
             let runs = [1, 2, 3].map(|seed| plan.run(seed).expect("it runs"));
             let median = |of: fn(&rollproof::sim::Outcome) -> f64| {
                 let mut values = runs.each_ref().map(of);
@@ -317,20 +312,14 @@ fn variant_names_are_escaped_in_every_report() {
 }
 
 /// Runs the command in `working_dir` and returns the directory of its result.
-fn run_and_find_result_dir(working_dir: &Path, command_line: &str, output_dir: &str) -> PathBuf {
-    let command_line = command_line.split(' ').chain(["--out", output_dir]);
-    let ran = common::rollproof().args(command_line).current_dir(working_dir).output().expect("it starts");
-    assert_eq!(ran.status.code(), Some(0), "{}", String::from_utf8_lossy(&ran.stderr));
-    let mut results =
-        std::fs::read_dir(working_dir.join(output_dir).join("shop")).expect("it wrote a result").flatten();
-    results.next().expect("it wrote a result").path()
+fn run_and_find_result_dir(working_dir: &TestDir, command_line: &str, output_dir: &str) -> PathBuf {
+    working_dir.run(&format!("{command_line} --out {output_dir}")).assert_code(0);
+    first_subdirectory(&working_dir.join(output_dir).join("shop"))
 }
 
 #[test]
 fn shards_and_threads_give_the_same_reports() {
-    let home = tempfile::tempdir().unwrap();
-    let home = home.path();
-    std::fs::write(home.join("shop.toml"), BASE_SCENARIO_TOML).unwrap();
+    let home = &TestDir::with_files(&[("shop.toml", BASE_SCENARIO_TOML)]);
     // Only the compared `karpenter-drift` has a `budget` setting; the scenario file's strategy has none.
     let words = "compare shop.toml --set strategy.budget=50% --strategies eks-managed,karpenter-drift \
                  --vary app.*.pre_stop=0s,10s --seeds 3 --write html,markdown,csv-seeds";

@@ -2,13 +2,13 @@
 
 use std::fs::{self, File};
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use flate2::read::GzDecoder;
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::common;
+use crate::common::{TestDir, repository_root};
 
 /// The same upgrade as the recorded one: in place, with `kubectl drain --delete-emptydir-data`.
 const RECORDED_UPGRADE_ARGS: &str = "--strategy kubeadm --set strategy.delete_emptydir_data=true";
@@ -31,24 +31,19 @@ enum RecordedOutcome {
 }
 
 fn recording_dir() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/conformance/recorded")
+    repository_root().join("tests/conformance/recorded")
 }
 
 /// Returns how rollproof disagrees with the real outcome, if it does.
 fn disagreement_with_recording(case: &RecordedUpgrade) -> Option<String> {
-    let folder = tempfile::tempdir().expect("a temporary folder can be created");
+    let folder = TestDir::new();
     let mut compressed = GzDecoder::new(File::open(recording_dir().join(&case.dump)).expect("the dump exists"));
-    let mut plain = File::create(folder.path().join("dump.json")).expect("the folder is writable");
+    let mut plain = File::create(folder.join("dump.json")).expect("the folder is writable");
     io::copy(&mut compressed, &mut plain).expect("the dump is gzip data");
 
-    let output = common::rollproof()
-        .args(["run", "dump.json", "--seed", "1", "--no-out", "--quiet", "-o", "json"])
-        .args(RECORDED_UPGRADE_ARGS.split(' '))
-        .current_dir(folder.path())
-        .output()
-        .expect("rollproof starts");
-    let Ok(result) = serde_json::from_slice::<Value>(&output.stdout) else {
-        return Some(format!("{}: refused: {}", case.dump.display(), String::from_utf8_lossy(&output.stderr)));
+    let output = folder.run(&format!("run dump.json --seed 1 --no-out --quiet -o json {RECORDED_UPGRADE_ARGS}"));
+    let Ok(result) = serde_json::from_str::<Value>(&output.stdout) else {
+        return Some(format!("{}: refused: {}", case.dump.display(), output.stderr));
     };
     let upgrade = &result["upgrade"];
     let agrees = match case.outcome {

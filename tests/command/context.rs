@@ -5,20 +5,15 @@
 
 use std::fs;
 use std::io::Write;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use serde_json::{Value, json};
 
-use crate::common;
+use crate::common::{TestDir, files_under, repository_root};
+use crate::harness::{CommandOutput, output_of};
 
 /// A marker in every ConfigMap and environment value, for detecting leaks into the output.
 const SECRET_LEAK_MARKER: &str = "m4rker";
-
-struct CommandOutput {
-    code: Option<i32>,
-    stdout: String,
-    stderr: String,
-}
 
 impl CommandOutput {
     #[track_caller]
@@ -27,20 +22,21 @@ impl CommandOutput {
         assert!(self.stderr.contains(cause) && !self.stderr.contains(SECRET_LEAK_MARKER), "{cause}: {}", self.stderr);
     }
 
+    /// Asserts that the command succeeded or reached a verdict, and parses its stdout.
     #[track_caller]
-    fn json(&self) -> Value {
+    fn result_json(&self) -> Value {
         assert!(matches!(self.code, Some(0 | 1 | 3)), "{}", self.stderr);
-        serde_json::from_str(&self.stdout).unwrap()
+        self.json()
     }
 }
 
 /// A directory with `bin` (all of PATH), `cluster` (the stand-in's answers) and `work` (the working directory).
-struct FakeClusterDir(tempfile::TempDir);
+struct FakeClusterDir(TestDir);
 
 impl FakeClusterDir {
     /// A cluster of three nodes, where `web` finds the address of `stock` in a ConfigMap.
     fn new() -> FakeClusterDir {
-        let sandbox = FakeClusterDir(tempfile::tempdir().unwrap());
+        let sandbox = FakeClusterDir(TestDir::new());
         for dir in ["bin", "work"] {
             fs::create_dir(sandbox.path(dir)).unwrap();
         }
@@ -59,11 +55,11 @@ impl FakeClusterDir {
     }
 
     fn path(&self, path: &str) -> PathBuf {
-        self.0.path().join(path)
+        self.0.join(path)
     }
 
     fn install_fake_program(&self, program: &str) {
-        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/command/stand_in/kubectl");
+        let script = repository_root().join("tests/command/stand_in/kubectl");
         std::os::unix::fs::symlink(script, self.path("bin").join(program)).unwrap();
     }
 
@@ -98,12 +94,10 @@ impl FakeClusterDir {
     }
 
     fn run_with(&self, line: &str, variables: &[(&str, &str)]) -> CommandOutput {
-        let mut command = common::rollproof();
-        command.args(line.split(' ')).current_dir(self.path("work")).envs(variables.iter().copied());
+        let mut command = self.0.command(line);
+        command.current_dir(self.path("work")).envs(variables.iter().copied());
         command.env("PATH", self.path("bin")).env("KUBECONFIG", self.path("kubeconfig"));
-        let output = command.env("STAND_IN", self.path("cluster")).output().unwrap();
-        let text = |bytes| String::from_utf8(bytes).unwrap();
-        CommandOutput { code: output.status.code(), stdout: text(output.stdout), stderr: text(output.stderr) }
+        output_of(command.env("STAND_IN", self.path("cluster")))
     }
 
     /// The command lines that the fake kubectl, kustomize or helm has received since the last call of this method.
@@ -172,11 +166,6 @@ fn warning_locations(imported: &Value, code: &str) -> Vec<String> {
     messages.map(|message| message["place"].as_str().unwrap().to_owned()).collect()
 }
 
-fn files_under(dir: &Path) -> Vec<PathBuf> {
-    let paths = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
-    paths.flat_map(|path| if path.is_dir() { files_under(&path) } else { vec![path] }).collect()
-}
-
 #[test]
 fn a_cluster_is_read_in_five_calls_that_never_ask_for_secrets() {
     let sandbox = FakeClusterDir::new();
@@ -187,7 +176,7 @@ fn a_cluster_is_read_in_five_calls_that_never_ask_for_secrets() {
         "httproutes.gateway.networking.k8s.io",
         &[kubernetes_object("gateway.networking.k8s.io/v1", "HTTPRoute", "r", route)],
     );
-    let imported = sandbox.run("import --context prod;id -o json").json();
+    let imported = sandbox.run("import --context prod;id -o json").result_json();
     let kinds: Vec<&Value> = imported["kinds"].as_array().unwrap().iter().map(|kind| &kind["kind"]).collect();
     assert_eq!(kinds, ["Deployment", "Service", "HTTPRoute", "Node", "ConfigMap"]);
     let scenario = imported["scenario"].as_str().unwrap();
@@ -288,9 +277,12 @@ fn a_forbidden_resource_kind_is_reported_if_it_could_change_the_verdict() {
     sandbox.forbid_listing("nodes");
 
     let finished = sandbox.run("import --context prod -o json");
-    assert_eq!(warning_locations(&finished.json(), "E0320"), ["Node", "Database.example.com", "Site.example.com"]);
-    assert_eq!(warning_locations(&finished.json(), "E0321"), ["Record.example.com"]);
-    let gaps = finished.json()["gaps"].as_array().unwrap().clone();
+    assert_eq!(
+        warning_locations(&finished.result_json(), "E0320"),
+        ["Node", "Database.example.com", "Site.example.com"]
+    );
+    assert_eq!(warning_locations(&finished.result_json(), "E0321"), ["Record.example.com"]);
+    let gaps = finished.result_json()["gaps"].as_array().unwrap().clone();
     assert_eq!(gaps.iter().filter(|gap| gap["id"] == "denied:Node").count(), 1, "{gaps:?}");
     let scenario = sandbox.run("import --context prod").stdout;
     assert_eq!(scenario.matches("\n[[gap]]\n").count(), gaps.len(), "{scenario}");
@@ -301,7 +293,7 @@ fn a_forbidden_resource_kind_is_reported_if_it_could_change_the_verdict() {
     assert!(finished.stderr.contains("kind: User\n  name: \"jo\"\n"), "{}", finished.stderr);
 
     fs::remove_file(sandbox.path("cluster/openapi.json")).unwrap();
-    let without_schemas = sandbox.run("import --context prod -o json").json();
+    let without_schemas = sandbox.run("import --context prod -o json").result_json();
     assert!(warning_locations(&without_schemas, "E0320").contains(&"Record.example.com".to_owned()));
 }
 
@@ -320,7 +312,7 @@ fn a_broken_extension_is_reported_and_the_rest_of_the_cluster_is_read() {
          discovery: apps.example.org/v1, metrics.k8s.io/v1beta1: the server is currently unable to handle the request\n",
     );
     let finished = sandbox.run("import --context prod -o json");
-    assert_eq!(warning_locations(&finished.json(), "E0320"), ["Database.example.com", "apps.example.org"]);
+    assert_eq!(warning_locations(&finished.result_json(), "E0320"), ["Database.example.com", "apps.example.org"]);
     assert!(finished.stderr.contains("1  Record") && !finished.stderr.contains("ClusterRole"), "{}", finished.stderr);
 }
 
@@ -353,7 +345,7 @@ fn render_runs_kustomize_or_kubectl_or_helm_without_enabling_anything() {
 #[test]
 fn config_map_and_environment_values_reach_no_output() {
     let sandbox = FakeClusterDir::new();
-    let listed = sandbox.run("list formats -o json").json();
+    let listed = sandbox.run("list formats -o json").result_json();
     let formats = listed["formats"].as_array().unwrap().iter().map(|format| format["name"].as_str().unwrap());
     // The `csv-seeds` output format exists only for `rollproof compare`.
     let formats = formats.filter(|name| *name != "csv-seeds").collect::<Vec<_>>().join(",");
@@ -384,8 +376,7 @@ fn errors_about_a_damaged_value_do_not_quote_it() {
     let sandbox = FakeClusterDir::new();
     let head = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: settings}\ndata:\n  TOKEN: ";
     for value in ["*M", "!M!x y", "\"M\\q\"", "\"M", "{{ M }}", "M: M: M", "[M", "@M", "M\n\tKEY: M", "{M: 1, M: 2"] {
-        fs::write(sandbox.path("work/settings.yaml"), format!("{head}{}\n", value.replace('M', SECRET_LEAK_MARKER)))
-            .unwrap();
+        sandbox.0.write("work/settings.yaml", format!("{head}{}\n", value.replace('M', SECRET_LEAK_MARKER)));
         sandbox.run("run settings.yaml").assert_refused("settings.yaml:");
     }
 }

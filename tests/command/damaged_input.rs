@@ -1,13 +1,12 @@
 //! Damaged input never gives HOLDS, and commands neither overwrite nor leak the user's files.
 
 use std::fs;
-use std::path::Path;
-use std::process::Stdio;
 
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use crate::common;
+use crate::common::TestDir;
+use crate::harness::{CommandOutput, first_subdirectory};
 
 /// A workload that survives an upgrade on its own.
 const SAFE_WORKLOAD_YAML: &str = r#"apiVersion: apps/v1
@@ -71,29 +70,8 @@ const BLOCKING_PDB_JSON: &str = r#"{
 
 const SEED_COUNT: u64 = 160;
 
-struct CommandOutput {
-    code: Option<i32>,
-    /// Standard output followed by standard error.
-    stdout_and_stderr: String,
-}
-
-fn run_rollproof(folder: &Path, arguments: &[&str]) -> CommandOutput {
-    let output =
-        common::rollproof().args(arguments).current_dir(folder).stdin(Stdio::null()).output().expect("it starts");
-    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    CommandOutput { code: output.status.code(), stdout_and_stderr: text }
-}
-
-fn temp_dir_with(files: &[(&str, &str)]) -> tempfile::TempDir {
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    for (name, text) in files {
-        fs::write(folder.path().join(name), text).expect("a writable directory");
-    }
-    folder
-}
-
 fn run_on_files(files: &[(&str, &str)]) -> CommandOutput {
-    run_rollproof(temp_dir_with(files).path(), &["run", ".", "--no-out"])
+    TestDir::with_files(files).run("run . --no-out")
 }
 
 /// Corrupts the YAML of a PodDisruptionBudget at random, in a way that can be detected from the text alone.
@@ -129,7 +107,7 @@ fn a_failing_manifest_set_never_passes_after_detectable_corruption() {
         Some(0),
         "without the PodDisruptionBudget the upgrade is safe"
     );
-    assert_eq!(run_on_files(&[("app.yaml", SAFE_WORKLOAD_YAML), ("pdb.yaml", BLOCKING_PDB)]).code, Some(1));
+    run_on_files(&[("app.yaml", SAFE_WORKLOAD_YAML), ("pdb.yaml", BLOCKING_PDB)]).assert_code(1);
     for seed in 0..SEED_COUNT {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let damaged = corrupt_pdb_yaml(if rng.random() { BLOCKING_PDB } else { BLOCKING_PDB_JSON }, &mut rng);
@@ -139,54 +117,54 @@ fn a_failing_manifest_set_never_passes_after_detectable_corruption() {
         };
         // Most damage is rejected with exit code 2. A tab is harmless in JSON, so the PodDisruptionBudget then still
         // refutes the upgrade (exit code 1).
-        let is_refused = ended.code == Some(2) && ended.stdout_and_stderr.contains("damaged.yaml:");
-        assert!(is_refused || ended.code == Some(1), "seed {seed}:\n{damaged}\n{}", ended.stdout_and_stderr);
+        let is_refused = ended.code == Some(2) && ended.text().contains("damaged.yaml:");
+        assert!(is_refused || ended.code == Some(1), "seed {seed}:\n{damaged}\n{}", ended.text());
     }
 }
 
 #[test]
 fn an_unapplied_patch_directory_does_not_change_the_verdict() {
-    let files = temp_dir_with(&[
+    let files = TestDir::with_files(&[
         ("app.yaml", &SAFE_WORKLOAD_YAML.replace("replicas: 3", "replicas: 1")),
         ("pdb.yaml", BLOCKING_PDB),
     ]);
-    let advised = run_rollproof(files.path(), &["advise", ".", "--seeds", "1", "--patch", "fix"]);
-    assert!(files.path().join("fix/kustomization.yaml").exists(), "{}", advised.stdout_and_stderr);
-    let ended = run_rollproof(files.path(), &["run", ".", "--no-out"]);
-    assert!(ended.code == Some(1) && ended.stdout_and_stderr.contains("files skipped"), "{}", ended.stdout_and_stderr);
+    let advised = files.run("advise . --seeds 1 --patch fix");
+    assert!(files.join("fix/kustomization.yaml").exists(), "{}", advised.text());
+    files.run("run . --no-out").assert_code(1).assert_has("files skipped");
 }
 
 #[test]
 fn a_path_through_a_missing_directory_does_not_overwrite_a_file() {
     let mine = ["mine.toml", "kustomization.yaml", "plan.toml"];
-    let files =
-        temp_dir_with(&[("app.yaml", SAFE_WORKLOAD_YAML), (mine[0], "mine"), (mine[1], "mine"), (mine[2], "mine")]);
+    let files = TestDir::with_files(&[
+        ("app.yaml", SAFE_WORKLOAD_YAML),
+        (mine[0], "mine"),
+        (mine[1], "mine"),
+        (mine[2], "mine"),
+    ]);
     for words in [
         &["init", "new/../mine.toml"][..],
         &["advise", "app.yaml", "--apply", "new/../mine.toml"],
         &["advise", "app.yaml", "--patch", "new/.."],
         &["lab", "start", "1", "new/.."],
     ] {
-        let ended = run_rollproof(files.path(), words);
-        assert!(
-            ended.code == Some(2) && ended.stdout_and_stderr.contains("already exists"),
-            "{words:?}: {}",
-            ended.stdout_and_stderr
-        );
+        files.run_args(words).assert_code(2).assert_has("already exists");
     }
-    assert!(mine.iter().all(|name| fs::read(files.path().join(name)).is_ok_and(|bytes| bytes == b"mine")));
-    assert!(!files.path().join("new").exists());
+    assert!(mine.iter().all(|name| fs::read(files.join(name)).is_ok_and(|bytes| bytes == b"mine")));
+    assert!(!files.join("new").exists());
 }
 
 #[test]
 fn a_file_that_is_not_a_scenario_is_never_quoted() {
-    let files =
-        temp_dir_with(&[("prod.env", "PASSWORD=hunter2\n"), ("a.tfvars", "name = \"a\"\ncluster = \"hunter2\"\n")]);
-    fs::write(files.path().join("latin1.env"), b"PASSWORD=hunter2\xe4\n").expect("a writable directory");
+    let files = TestDir::with_files(&[
+        ("prod.env", "PASSWORD=hunter2\n"),
+        ("a.tfvars", "name = \"a\"\ncluster = \"hunter2\"\n"),
+    ]);
+    files.write("latin1.env", b"PASSWORD=hunter2\xe4\n");
     for file in ["prod.env", "a.tfvars", "latin1.env"] {
         for words in [&["run", file, "--no-out"][..], &["check", file, "-o", "json"]] {
-            let CommandOutput { code, stdout_and_stderr: text } = run_rollproof(files.path(), words);
-            assert!(code == Some(2) && text.contains("not a scenario") && !text.contains("hunter2"), "{text}");
+            let text = files.run_args(words).assert_code(2).assert_has("not a scenario").text();
+            assert!(!text.contains("hunter2"), "{text}");
         }
     }
 }
@@ -195,15 +173,11 @@ fn a_file_that_is_not_a_scenario_is_never_quoted() {
 #[cfg(unix)]
 fn control_characters_in_file_names_are_escaped_in_json_and_junit() {
     let name = "a\u{9b}\u{202e}\nb.yaml";
-    let files = temp_dir_with(&[(name, SAFE_WORKLOAD_YAML)]);
-    let json = run_rollproof(files.path(), &["import", name, "-o", "json"]).stdout_and_stderr;
-    assert_eq!(run_rollproof(files.path(), &["run", name, "--out", "out", "--write", "junit"]).code, Some(0));
-    let subdirectory = |path: &Path| {
-        let entries = fs::read_dir(path).expect("a directory").map(|entry| entry.expect("an entry").path());
-        entries.filter(|path| path.is_dir()).min().expect("a subdirectory")
-    };
-    let junit = fs::read_to_string(subdirectory(&subdirectory(&files.path().join("out"))).join("junit.xml"));
-    for text in [json, junit.expect("the report exists")] {
+    let files = TestDir::with_files(&[(name, SAFE_WORKLOAD_YAML)]);
+    let json = files.run_args(&["import", name, "-o", "json"]).text();
+    files.run_args(&["run", name, "--out", "out", "--write", "junit"]).assert_code(0);
+    let junit = files.read(first_subdirectory(&first_subdirectory(&files.join("out"))).join("junit.xml"));
+    for text in [json, junit] {
         assert!(
             text.contains("b.yaml") && !text.contains(['\u{9b}', '\u{202e}']) && !text.contains("\nb.yaml"),
             "{text}"

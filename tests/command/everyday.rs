@@ -2,9 +2,11 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use serde_json::Value as Json;
+
+use crate::common::TestDir;
+use crate::harness::{CommandOutput, first_subdirectory, run_in};
 
 /// An unnamed scenario that loses requests while its single pod is rescheduled.
 const SINGLE_REPLICA: &str = r#"
@@ -29,50 +31,29 @@ rps = 20
 name = "kops-1.15"
 "#;
 
-/// Runs the command in `working_dir`. Returns the exit code, stdout and stderr.
-fn run_rollproof(working_dir: &Path, arguments: &[&str]) -> (Option<i32>, String, String) {
-    let ran = Command::new(env!("CARGO_BIN_EXE_rollproof")).args(arguments).current_dir(working_dir).output();
-    let ran = ran.expect("the command starts");
-    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    (ran.status.code(), text(&ran.stdout), text(&ran.stderr))
-}
-
-fn temp_dir_with(name: &str, text: &str) -> tempfile::TempDir {
-    let home = tempfile::tempdir().expect("there is room");
-    fs::write(home.path().join(name), text).expect("it can be written");
-    home
-}
-
 /// The result folder of the only run or proof under `out`.
 fn result_folder(home: &Path) -> PathBuf {
-    let folders = |path: &Path| -> Vec<PathBuf> {
-        let entries = fs::read_dir(path).expect("it is there").flatten().map(|entry| entry.path());
-        entries.filter(|path| path.is_dir()).collect()
-    };
-    folders(&folders(&home.join("out"))[0])[0].clone()
+    first_subdirectory(&first_subdirectory(&home.join("out")))
 }
 
 #[test]
 fn proof_outputs_are_valid_for_any_scenario_file_name() {
     for file in ["my_plan.toml", "Upgrade_1.31.toml", "Umzug \u{fc}ber Nacht.toml"] {
-        let home = temp_dir_with(file, SINGLE_REPLICA);
-        let (code, shown, said) =
-            run_rollproof(home.path(), &["prove", file, "--faults", "0", "--seeds", "5", "--out", "out"]);
-        assert_eq!(code, Some(1), "{file}: {shown}{said}");
+        let home = TestDir::with_files(&[(file, SINGLE_REPLICA)]);
+        home.run_args(&["prove", file, "--faults", "0", "--seeds", "5", "--out", "out"]).assert_code(1);
         let folder = result_folder(home.path());
         for (command, kept) in
             [("check", "scenario.toml"), ("check", "counterexample.toml"), ("verify", "certificate.json")]
         {
-            let (code, shown, said) = run_rollproof(&folder, &[command, kept]);
-            assert_eq!(code, Some(0), "{file}: {command} {kept}: {shown}{said}");
+            run_in(&folder, &[command, kept]).assert_code(0);
         }
     }
 }
 
 #[test]
 fn command_in_report_file_reproduces_the_run() {
-    let home = temp_dir_with("plan.toml", SINGLE_REPLICA);
-    run_rollproof(home.path(), &["run", "plan.toml", "--set", "app.web.grace=45s", "--seed", "3", "--out", "out"]);
+    let home = TestDir::with_files(&[("plan.toml", SINGLE_REPLICA)]);
+    home.run("run plan.toml --set app.web.grace=45s --seed 3 --out out");
     let folder = result_folder(home.path());
     let digest = |folder: &Path| {
         let result: Json =
@@ -82,7 +63,7 @@ fn command_in_report_file_reproduces_the_run() {
     let report = fs::read_to_string(folder.join("report.txt")).expect("it is there");
     let again = report.lines().last().and_then(|line| line.strip_prefix("reproduce, in this folder: rollproof "));
     let words: Vec<&str> = again.expect("it ends in a command").split(' ').collect();
-    assert_eq!(run_rollproof(&folder, &[&words[..], &["--out", "out"]].concat()).0, Some(1));
+    run_in(&folder, &[&words[..], &["--out", "out"]].concat()).assert_code(1);
     assert_eq!(digest(&result_folder(&folder)), digest(&folder));
 }
 
@@ -99,34 +80,28 @@ fn failover_measurements(key: &str, load: f64) -> String {
 #[test]
 fn fidelity_reports_excluded_measurements_and_misspelt_keys() {
     let ask = |text: &str| {
-        let home = temp_dir_with("own.jsonl", text);
-        run_rollproof(home.path(), &["fidelity", "--measured", "own.jsonl", "--seeds", "40", "--out", "out"])
+        let home = TestDir::with_files(&[("own.jsonl", text)]);
+        home.run("fidelity --measured own.jsonl --seeds 40 --out out")
     };
-    let (code, shown, _) = ask(&failover_measurements("failover_secs", 9.0));
-    assert!(
-        code == Some(3) && shown.starts_with("? UNDECIDED: no measurements could be compared with the simulation\n"),
-        "{shown}"
-    );
+    let shown = ask(&failover_measurements("failover_secs", 9.0)).assert_code(3).stdout;
+    assert!(shown.starts_with("? UNDECIDED: no measurements could be compared with the simulation\n"), "{shown}");
     assert!(shown.contains("excluded because the host was busy"), "{shown}");
-    let (code, _, said) = ask(&failover_measurements("failover_sec", 1.0));
-    assert!(code == Some(2) && said.contains("did you mean `failover_secs`?"), "{said}");
-    let (code, _, said) = ask(&failover_measurements("seconds", 1.0));
-    assert!(code == Some(2) && said.contains("include at least one of these keys: failover_secs"), "{said}");
+    ask(&failover_measurements("failover_sec", 1.0)).assert_error(2, "did you mean `failover_secs`?");
+    ask(&failover_measurements("seconds", 1.0)).assert_error(2, "include at least one of these keys: failover_secs");
     let misspelt = failover_measurements("failover_secs", 1.0).replacen("leasekill", "LeaseKill", 1);
-    let (code, _, said) = ask(&misspelt);
-    assert!(code == Some(2) && said.contains("own.jsonl:1") && said.contains("did you mean \"leasekill\"?"), "{said}");
+    ask(&misspelt).assert_error(2, "own.jsonl:1").assert_stderr_has("did you mean \"leasekill\"?");
     let plain = ask(&failover_measurements("failover_secs", 1.0));
-    assert_eq!(plain.0, Some(0), "{plain:?}");
+    assert_eq!(plain.code, Some(0), "{plain:?}");
     assert_eq!(ask(&format!("\u{feff}{}", failover_measurements("failover_secs", 1.0))), plain);
 }
 
 #[test]
 fn scenario_errors_are_available_as_json() {
-    let home = temp_dir_with("plan.toml", &SINGLE_REPLICA.replace("replicas", "replicsa"));
+    let home = TestDir::with_files(&[("plan.toml", &SINGLE_REPLICA.replace("replicas", "replicsa"))]);
     for command in ["check", "run", "prove"] {
-        let (code, shown, said) = run_rollproof(home.path(), &[command, "plan.toml", "-o", "json"]);
-        let told: Json = serde_json::from_str(&shown).expect("JSON stands on stdout");
-        assert_eq!((code, &told["exit_code"]), (Some(2), &2.into()), "{said}");
+        let output = home.run_args(&[command, "plan.toml", "-o", "json"]);
+        let told = output.json();
+        assert_eq!((output.code, &told["exit_code"]), (Some(2), &2.into()), "{}", output.stderr);
         let problem = &told["problems"][0];
         assert_eq!(
             (&problem["file"], &problem["line"], &problem["column"]),
@@ -134,12 +109,11 @@ fn scenario_errors_are_available_as_json() {
         );
         assert_eq!((&problem["code"], &problem["help"]), (&"E0204".into(), &"did you mean `replicas`?".into()));
     }
-    fs::write(home.path().join("plan.toml"), SINGLE_REPLICA.replace("replicas = 1", "replicas = 1\ncpu = 1"))
-        .expect("room");
-    let (code, shown, _) = run_rollproof(home.path(), &["check", "plan.toml", "-o", "json"]);
-    let told: Json = serde_json::from_str(&shown).expect("JSON stands on stdout");
+    home.write("plan.toml", SINGLE_REPLICA.replace("replicas = 1", "replicas = 1\ncpu = 1"));
+    let output = home.run("check plan.toml -o json");
+    let told = output.json();
     assert_eq!(
-        (code, &told["problems"][0]["severity"], &told["problems"][0]["line"]),
+        (output.code, &told["problems"][0]["severity"], &told["problems"][0]["line"]),
         (Some(0), &"warning".into(), &10.into())
     );
 }
@@ -147,18 +121,16 @@ fn scenario_errors_are_available_as_json() {
 #[test]
 fn common_scenario_mistakes_are_tolerated_or_explained() {
     let ask = |from: &str, to: &str| {
-        let home = temp_dir_with("plan.toml", &SINGLE_REPLICA.replace(from, to));
-        run_rollproof(home.path(), &["run", "plan.toml", "--no-out"])
+        let home = TestDir::with_files(&[("plan.toml", &SINGLE_REPLICA.replace(from, to))]);
+        home.run("run plan.toml --no-out")
     };
-    let (code, shown, _) = ask("to = \"1.15.7\"", "to = \"v1.15\"");
-    assert!(code == Some(1) && shown.contains("1.14.10 to 1.15.0"), "{shown}");
+    ask("to = \"1.15.7\"", "to = \"v1.15\"").assert_code(1).assert_stdout_has("1.14.10 to 1.15.0");
     for (from, to, cause) in [
         ("\"kops-1.15\"", "\u{201c}kops-1.15\u{201d}", "typographic"),
         ("replicas = 1", "replicas = 8\ncpu = 1000", "can be scheduled"),
         ("replicas = 1", "replicas = 8\ncpu = 1000", "with insufficient cpu"),
     ] {
-        let (code, _, said) = ask(from, to);
-        assert!(code == Some(2) && said.contains(cause), "{to}: {said}");
+        ask(from, to).assert_error(2, cause);
     }
 }
 
@@ -167,8 +139,8 @@ fn common_scenario_mistakes_are_tolerated_or_explained() {
 fn fault_that_is_never_injected_is_reported() {
     let fault = |at: &str| format!("{SINGLE_REPLICA}\n[[fault]]\nkind = \"api-cut\"\nat = \"{at}\"\n");
     let ask = |at: &str| {
-        let home = temp_dir_with("plan.toml", &fault(at));
-        run_rollproof(home.path(), &["run", "plan.toml", "--no-out"]).1
+        let home = TestDir::with_files(&[("plan.toml", &fault(at))]);
+        home.run("run plan.toml --no-out").stdout
     };
     let missed = ask("20h");
     assert!(missed.contains("  fault never injected: api-cut, scheduled for 20h\n"), "{missed}");
@@ -177,58 +149,52 @@ fn fault_that_is_never_injected_is_reported() {
 
 #[test]
 fn shell_completions_and_man_pages_cover_the_subcommands() {
-    let home = temp_dir_with("plan.toml", SINGLE_REPLICA);
+    let home = TestDir::with_files(&[("plan.toml", SINGLE_REPLICA)]);
     for shell in ["bash", "zsh", "fish", "powershell", "elvish"] {
-        let (code, script, _) = run_rollproof(home.path(), &["completions", shell]);
-        assert!(code == Some(0) && script.contains("fidelity") && script.contains("time-budget"), "{shell}");
+        home.run_args(&["completions", shell])
+            .assert_code(0)
+            .assert_stdout_has("fidelity")
+            .assert_stdout_has("time-budget");
     }
-    let (code, page, _) = run_rollproof(home.path(), &["man"]);
-    assert!(code == Some(0) && page.contains(".TH rollproof 1") && page.contains("rollproof\\-prove(1)"), "{page}");
-    let (code, page, _) = run_rollproof(home.path(), &["man", "run"]);
-    assert!(code == Some(0) && page.contains("rollproof\\-run") && page.contains("\\-\\-seed"), "{page}");
-    let (code, _, said) = run_rollproof(home.path(), &["man", "walk"]);
-    assert!(code == Some(2) && said.contains("valid commands: init, run, prove"), "{said}");
+    home.run("man").assert_code(0).assert_stdout_has(".TH rollproof 1").assert_stdout_has("rollproof\\-prove(1)");
+    home.run("man run").assert_code(0).assert_stdout_has("rollproof\\-run").assert_stdout_has("\\-\\-seed");
+    home.run("man walk").assert_error(2, "valid commands: init, run, prove");
 }
 
 #[test]
 fn no_out_flag_writes_no_files() {
-    let home = temp_dir_with("plan.toml", SINGLE_REPLICA);
-    let (code, shown, said) = run_rollproof(home.path(), &["run", "plan.toml", "--no-out"]);
-    assert!(
-        code == Some(1) && shown.ends_with("\nreproduce: rollproof run plan.toml --seed 1\n") && said.is_empty(),
-        "{shown}{said}"
-    );
+    let home = TestDir::with_files(&[("plan.toml", SINGLE_REPLICA)]);
+    let CommandOutput { stdout: shown, stderr: said, .. } = home.run("run plan.toml --no-out").assert_code(1);
+    assert!(shown.ends_with("\nreproduce: rollproof run plan.toml --seed 1\n") && said.is_empty(), "{shown}{said}");
     assert_eq!(fs::read_dir(home.path()).expect("it is there").count(), 1);
 }
 
 #[test]
 fn result_is_printed_even_if_it_cannot_be_saved() {
-    let home = temp_dir_with("plan.toml", SINGLE_REPLICA);
-    fs::write(home.path().join("out"), "a file").expect("room");
+    let home = TestDir::with_files(&[("plan.toml", SINGLE_REPLICA)]);
+    home.write("out", "a file");
     for command in ["run", "prove"] {
-        let (code, shown, said) = run_rollproof(home.path(), &[command, "plan.toml", "--out", "out"]);
-        assert!(code == Some(5) && said.contains("error: cannot write `out`"), "{said}");
+        let shown =
+            home.run_args(&[command, "plan.toml", "--out", "out"]).assert_error(5, "error: cannot write `out`").stdout;
         assert!(shown.starts_with("✗ REFUTED") && !shown.contains("out/"), "{shown}");
-        let (code, shown, _) = run_rollproof(home.path(), &[command, "plan.toml", "--out", "out", "-o", "json"]);
-        let read: Json = serde_json::from_str(&shown).expect("it is one document");
-        assert_eq!((code, &read["exit_code"], &read["verdict"]), (Some(5), &5.into(), &"refuted".into()));
+        let output = home.run_args(&[command, "plan.toml", "--out", "out", "-o", "json"]);
+        let read = output.json();
+        assert_eq!((output.code, &read["exit_code"], &read["verdict"]), (Some(5), &5.into(), &"refuted".into()));
     }
     let compare = ["compare", "plan.toml", "--strategies", "kops,kubeadm", "--seeds", "4", "--out", "out"];
-    let (code, shown, _) = run_rollproof(home.path(), &compare);
-    assert!(code == Some(5) && shown.contains("kubeadm"), "{shown}");
-    let (code, shown, _) = run_rollproof(home.path(), &["prove", "plan.toml", "--shard", "1/2", "--out", "out"]);
+    home.run_args(&compare).assert_code(5).assert_stdout_has("kubeadm");
+    let CommandOutput { code, stdout: shown, .. } = home.run("prove plan.toml --shard 1/2 --out out");
     assert_eq!((code, shown.as_str()), (Some(5), ""), "a part is nothing but its files");
 }
 
 /// Without a time budget, this proof would run for days.
 #[test]
 fn time_budget_stops_a_proof_and_marks_its_baseline_unfinished() {
-    let home = temp_dir_with("plan.toml", SINGLE_REPLICA);
+    let home = TestDir::with_files(&[("plan.toml", SINGLE_REPLICA)]);
     let endless = "prove book-ch18 --seeds 1000000000 --bound 0.00000001 --time-budget 300ms";
     let words = format!("{endless} --baseline base.json --update-baseline");
-    let (_, shown, said) = run_rollproof(home.path(), &words.split(' ').collect::<Vec<_>>());
-    assert!(shown.contains("UNDECIDED") && shown.contains("the time budget ran out"), "{shown}{said}");
-    let accepted = fs::read_to_string(home.path().join("base.json")).expect("it was written");
+    home.run(&words).assert_stdout_has("UNDECIDED").assert_stdout_has("the time budget ran out");
+    let accepted = home.read("base.json");
     assert!(accepted.contains("\"unfinished\": true"), "{accepted}");
 }
 
@@ -240,8 +206,8 @@ fn resource_quantities_are_parsed_as_in_kubernetes() {
         let plan = SINGLE_REPLICA
             .replacen("count = 2", node, 1)
             .replace("replicas = 1", &format!("replicas = 4\n{resources}"));
-        let home = temp_dir_with("plan.toml", &plan);
-        let (code, shown, said) = run_rollproof(home.path(), &["run", "plan.toml", "--no-out"]);
+        let home = TestDir::with_files(&[("plan.toml", &plan)]);
+        let CommandOutput { code, stdout: shown, stderr: said } = home.run("run plan.toml --no-out");
         assert!(code == Some(1) || said.contains("can be scheduled"), "{resources}: {shown}{said}");
         code == Some(1)
     };
@@ -257,17 +223,13 @@ fn resource_quantities_are_parsed_as_in_kubernetes() {
 #[test]
 fn scenario_without_traffic_warns_that_request_loss_is_untested() {
     let (apps, _) = SINGLE_REPLICA.split_once("[[node_pool]]\nname = \"clients\"").expect("it is there");
-    let home = temp_dir_with("plan.toml", &format!("{apps}[strategy]\nname = \"kops-1.15\"\n"));
-    let (code, shown, _) = run_rollproof(home.path(), &["run", "plan.toml", "--no-out"]);
-    assert!(
-        code == Some(0) && shown.contains("→ The scenario sends no requests, so this run cannot detect request loss."),
-        "{shown}"
-    );
+    let home = TestDir::with_files(&[("plan.toml", &format!("{apps}[strategy]\nname = \"kops-1.15\"\n"))]);
+    home.run("run plan.toml --no-out")
+        .assert_code(0)
+        .assert_stdout_has("→ The scenario sends no requests, so this run cannot detect request loss.");
     let asked = ["prove", "plan.toml", "--faults", "0", "--bound", "0.1", "--out", "out"];
-    let (code, shown, _) = run_rollproof(home.path(), &asked);
-    assert!(
-        code == Some(0) && shown.contains("→ The scenario sends no requests, so request loss was not tested"),
-        "{shown}"
-    );
-    assert!(shown.contains("→ add an [app.web.traffic.users] table with the keys `from` and `rps`"), "{shown}");
+    home.run_args(&asked)
+        .assert_code(0)
+        .assert_stdout_has("→ The scenario sends no requests, so request loss was not tested")
+        .assert_stdout_has("→ add an [app.web.traffic.users] table with the keys `from` and `rps`");
 }

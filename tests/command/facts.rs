@@ -6,9 +6,10 @@ use std::fs;
 use rollproof::import::{Imported, InputFiles, Options, import};
 use rollproof::scenario::{self, Scenario};
 use rollproof::world::spec::{ClientGroupSpec, Connections, OnSigterm};
-use serde_json::{Value as Json, json};
+use serde_json::json;
 
-use crate::common;
+use crate::common::{TestDir, parse};
+use crate::harness::CommandOutput;
 
 /// A workload `shop/NAME` with two replicas, a preStop sleep, a Service and a PodDisruptionBudget.
 fn workload_manifests(kind: &str, name: &str, container: &str) -> String {
@@ -53,7 +54,7 @@ fn try_import(manifests: &str, facts: &str) -> Result<Imported, String> {
 
 fn imported_scenario(manifests: &str, facts: &str) -> Scenario {
     let text = try_import(manifests, facts).unwrap_or_else(|error| panic!("{error}")).scenario;
-    scenario::parse("imported", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}\n{text}"))
+    parse("imported", &text, &[])
 }
 
 fn import_warnings_text(manifests: &str, facts: &str) -> String {
@@ -74,30 +75,13 @@ fn assumption_subjects(plan: &Scenario, topic: &str) -> Vec<String> {
     names.filter_map(toml::Value::as_str).map(str::to_owned).collect()
 }
 
-/// A directory `k8s` with manifests and, unless `facts` is empty, the default facts file.
-struct ManifestDir(tempfile::TempDir);
-
-impl ManifestDir {
-    fn new(manifests: &str, facts: &str) -> ManifestDir {
-        let project = ManifestDir(tempfile::tempdir().expect("a temporary directory"));
-        fs::create_dir(project.0.path().join("k8s")).expect("the directory is created");
-        project.write("k8s/shop.yaml", manifests);
-        if !facts.is_empty() {
-            project.write("k8s/rollproof-facts.toml", facts);
-        }
-        project
+/// Creates a directory `k8s` with manifests and, unless `facts` is empty, the default facts file.
+fn manifest_dir(manifests: &str, facts: &str) -> TestDir {
+    let project = TestDir::with_files(&[("k8s/shop.yaml", manifests)]);
+    if !facts.is_empty() {
+        project.write("k8s/rollproof-facts.toml", facts);
     }
-
-    fn write(&self, path: &str, text: &str) {
-        fs::write(self.0.path().join(path), text).expect("the file is written");
-    }
-
-    /// Runs a rollproof command in this directory. Returns the exit code, stdout and stderr.
-    fn run(&self, command: &str) -> (i32, String, String) {
-        let output = common::rollproof().args(command.split(' ')).current_dir(self.0.path()).output().expect("it runs");
-        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        (output.status.code().expect("an exit code"), text(&output.stdout), text(&output.stderr))
-    }
+    project
 }
 
 #[test]
@@ -185,8 +169,8 @@ fn a_workload_that_is_scaled_to_zero_gets_no_clients() {
 fn all_mistakes_are_reported_at_once_with_their_lines() {
     let facts = "[workload.\"shop/web\"]\nstartup = \"5s\"\non_sigterm = \"drian\"\nrps = -1\nidempotent = true\n\
                  [workload.shop.cart]\n[objective]\nmax_lost = \"few\"\n[accept]\n\"outage:shop/web\" = true\n";
-    let (code, stdout, stderr) = ManifestDir::new(&shop_manifests(), facts).run("check k8s");
-    assert_eq!((code, stdout.as_str()), (2, ""), "{stderr}");
+    let CommandOutput { code, stdout, stderr } = manifest_dir(&shop_manifests(), facts).run("check k8s");
+    assert_eq!((code, stdout.as_str()), (Some(2), ""), "{stderr}");
     for line in [2, 3, 4, 5, 6, 8, 10] {
         assert!(stderr.contains(&format!("k8s/rollproof-facts.toml:{line}: error")), "{line}: {stderr}");
     }
@@ -220,7 +204,7 @@ fn the_reason_for_accepting_unsimulated_input_is_kept_as_a_comment() {
 
 #[test]
 fn default_facts_file_is_found_and_the_facts_option_replaces_it() {
-    let project = ManifestDir::new(&shop_manifests(), "workload.\"shop/web\".rps = 111");
+    let project = manifest_dir(&shop_manifests(), "workload.\"shop/web\".rps = 111");
     project.write("other.toml", "workload.\"shop/web\".rps = 222");
     for (command, rate) in [
         ("import k8s", "rps = 111"),
@@ -229,8 +213,7 @@ fn default_facts_file_is_found_and_the_facts_option_replaces_it() {
         ("import k8s --facts other.toml", "rps = 222"),
         ("check k8s --resolved --set app.web.traffic.users.rps=333", "rps = 333"),
     ] {
-        let (code, stdout, stderr) = project.run(command);
-        assert!(code == 0 && stdout.contains(rate), "{command}: {stdout}{stderr}");
+        project.run(command).assert_code(0).assert_stdout_has(rate);
     }
     project.write("rollproof-facts.toml", "");
     for (command, part) in [
@@ -238,23 +221,24 @@ fn default_facts_file_is_found_and_the_facts_option_replaces_it() {
         ("check k8s --facts missing.toml", "missing.toml: error"),
         ("check book-ch18 --facts other.toml", "--facts applies to Kubernetes manifests"),
     ] {
-        let (code, _, stderr) = project.run(command);
-        assert!(code == 2 && stderr.contains(part), "{command}: {stderr}");
+        project.run(command).assert_error(2, part);
     }
 }
 
 #[test]
 fn a_certificate_verifies_without_the_facts_file() {
-    let project = ManifestDir::new(&workload_manifests("Deployment", "web", ""), "");
+    let project = manifest_dir(&workload_manifests("Deployment", "web", ""), "");
     project.write("facts.toml", "workload.\"shop/web\".start_up = \"7s\"");
-    let (code, stdout, stderr) = project.run("prove k8s --facts facts.toml --faults 0 --bound 0.5 --confidence 0.6");
-    assert!(code == 0 && stderr.contains("facts from facts.toml"), "{stdout}{stderr}");
-    fs::remove_file(project.0.path().join("facts.toml")).unwrap();
-    let results = project.0.path().join("output/imported").read_dir().unwrap().flatten();
+    project
+        .run("prove k8s --facts facts.toml --faults 0 --bound 0.5 --confidence 0.6")
+        .assert_code(0)
+        .assert_stderr_has("facts from facts.toml");
+    fs::remove_file(project.join("facts.toml")).unwrap();
+    let results = project.join("output/imported").read_dir().unwrap().flatten();
     let certificate = results.map(|it| it.path().join("certificate.json")).find(|path| path.exists()).unwrap();
     assert!(fs::read_to_string(&certificate).unwrap().contains("7s"));
-    fs::rename(certificate, project.0.path().join("certificate.json")).unwrap();
-    assert_eq!(project.run("verify certificate.json").0, 0);
+    fs::rename(certificate, project.join("certificate.json")).unwrap();
+    project.run("verify certificate.json").assert_code(0);
 }
 
 #[test]
@@ -262,9 +246,7 @@ fn the_keep_alive_assumption_names_the_servers_that_do_not_drain() {
     let servers = ["exit", "close-idle", "drain", "ignore"];
     let manifests = servers.map(|name| workload_manifests("Deployment", name, "")).concat();
     let facts = servers.map(|name| format!("workload.\"shop/{name}\".on_sigterm = \"{name}\"\n")).concat();
-    let (code, stdout, stderr) = ManifestDir::new(&manifests, &facts).run("run k8s --no-out -o json");
-    assert_eq!(code, 0, "{stdout}{stderr}");
-    let result: Json = serde_json::from_str(&stdout).unwrap();
+    let result = manifest_dir(&manifests, &facts).run("run k8s --no-out -o json").assert_code(0).json();
     let find = |id: &str| result["assumptions"].as_array().unwrap().iter().find(|assumption| assumption["id"] == id);
     assert_eq!(find("keep-alive").unwrap()["affected"], json!(["close-idle", "exit", "ignore"]));
     assert_eq!(find("sigterm"), None);
@@ -272,8 +254,8 @@ fn the_keep_alive_assumption_names_the_servers_that_do_not_drain() {
 
 #[test]
 fn adding_the_suggested_facts_file_entry_removes_the_assumption() {
-    let project = ManifestDir::new(&shop_manifests(), "workload.\"shop/web\".rps = 0");
-    let result: Json = serde_json::from_str(&project.run("run k8s --no-out -o json").1).unwrap();
+    let project = manifest_dir(&shop_manifests(), "workload.\"shop/web\".rps = 0");
+    let result = project.run("run k8s --no-out -o json").json();
     let mut facts = Vec::new();
     for assumption in result["assumptions"].as_array().unwrap() {
         let Some(fact) = assumption["fact"].as_str() else { continue };
@@ -289,8 +271,7 @@ fn adding_the_suggested_facts_file_entry_removes_the_assumption() {
 fn an_accepted_finding_does_not_refute_the_upgrade() {
     let manifests = workload_manifests("Deployment", "web", "").replace("replicas: 2", "replicas: 1");
     let slow = "workload.\"shop/web\".start_up = \"40s\"\n";
-    assert_eq!(ManifestDir::new(&manifests, slow).run("run k8s --no-out").0, 1);
-    let accepted = ManifestDir::new(&manifests, &format!("{slow}accept.\"outage:shop/web\" = \"internal tool\""));
-    let (code, stdout, stderr) = accepted.run("run k8s --no-out");
-    assert_eq!(code, 0, "{stdout}{stderr}");
+    manifest_dir(&manifests, slow).run("run k8s --no-out").assert_code(1);
+    let accepted = manifest_dir(&manifests, &format!("{slow}accept.\"outage:shop/web\" = \"internal tool\""));
+    accepted.run("run k8s --no-out").assert_code(0);
 }

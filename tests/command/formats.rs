@@ -1,14 +1,13 @@
 //! Parses each output format with a third-party parser, and checks that names are escaped in all of them.
 
-use std::process::Command;
-
 use rollproof::observe::trace::Trace;
 use rollproof::report::formats::{self, RenderedResult, ResultOrigin};
 use rollproof::scenario::Scenario;
 use rollproof::sim::Outcome;
 use rollproof::sim::outcome::Share;
 
-use crate::common::load;
+use crate::common::{TestDir, load, repository_root};
+use crate::harness::{first_subdirectory, output_of, rollproof};
 
 const SAMPLE_REPORT_ORIGIN: ResultOrigin<'_> =
     ResultOrigin { path: "plans/no pre stop.toml", command: "rollproof run 'no pre stop.toml' --seed 2" };
@@ -168,27 +167,18 @@ fn all_strings_in(value: &serde_json::Value) -> Vec<&str> {
 
 #[test]
 fn write_flag_creates_the_files_and_rejects_unsupported_formats() {
-    let out = tempfile::tempdir().expect("there is room");
+    let out = TestDir::new();
     let run = |arguments: &[&str]| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_rollproof"));
-        command.args(arguments).args(["--out", &out.path().to_string_lossy()]);
-        command.current_dir(env!("CARGO_MANIFEST_DIR")).output().expect("it runs")
+        output_of(rollproof(arguments).arg("--out").arg(out.path()).current_dir(repository_root()))
     };
     let names: Vec<&str> = formats::CATALOG.iter().map(|format| format.name).collect();
-    let ran = run(&["run", "scenarios/book-ch18.toml", "--write", &names.join(",")]);
-    assert_eq!(ran.status.code(), Some(0));
-    let folder = std::fs::read_dir(out.path().join("book-ch18")).expect("it is there").next().expect("one run");
-    let folder = folder.expect("it can be read").path();
+    run(&["run", "scenarios/book-ch18.toml", "--write", &names.join(",")]).assert_code(0);
+    let folder = first_subdirectory(&out.join("book-ch18"));
     assert!(formats::CATALOG.iter().all(|format| folder.join(format.file).is_file()));
     let refused = run(&["prove", "scenarios/book-ch18.toml", "--write", "trace"]);
-    let said = String::from_utf8_lossy(&refused.stderr);
-    assert!(
-        refused.status.code() == Some(2) && said.contains("valid formats for this command: markdown, junit, sarif"),
-        "{said}"
-    );
+    refused.assert_error(2, "valid formats for this command: markdown, junit, sarif");
     let proved = ["prove", "scenarios/book-ch18.toml", "--faults", "0", "--seeds", "20", "--bound", "0.3"];
-    let ran = run(&[&proved[..], &["--write", "markdown,junit,sarif"]].concat());
-    assert_eq!(ran.status.code(), Some(0), "{}", String::from_utf8_lossy(&ran.stderr));
+    run(&[&proved[..], &["--write", "markdown,junit,sarif"]].concat()).assert_code(0);
 }
 
 #[test]
@@ -198,13 +188,11 @@ fn a_proofs_sarif_points_at_the_workload_for_findings_and_for_flaws() {
         ("fault-tolerant", "--kinds pod-crash --set app.web.replicas=2 --set app.web.pre_stop=5s", "total-outage/web"),
     ];
     for (name, options, id) in cases {
-        let (out, file) = (tempfile::tempdir().unwrap(), format!("scenarios/{name}.toml"));
-        let mut command = Command::new(env!("CARGO_BIN_EXE_rollproof"));
-        command.args(["prove", &file, "--bound", "0.3", "--write", "sarif"]).args(options.split(' '));
-        let ran = command.arg("--out").arg(out.path()).current_dir(env!("CARGO_MANIFEST_DIR")).output().unwrap();
-        assert_eq!(ran.status.code(), Some(1), "{}", String::from_utf8_lossy(&ran.stderr));
-        let folder = std::fs::read_dir(out.path().join(name)).unwrap().next().unwrap().unwrap().path();
-        let sarif = std::fs::read_to_string(folder.join("result.sarif")).unwrap();
+        let (out, file) = (TestDir::new(), format!("scenarios/{name}.toml"));
+        let mut command = rollproof(&["prove", &file, "--bound", "0.3", "--write", "sarif"]);
+        command.args(options.split(' ')).arg("--out").arg(out.path()).current_dir(repository_root());
+        output_of(&mut command).assert_code(1);
+        let sarif = out.read(first_subdirectory(&out.join(name)).join("result.sarif"));
         let result = &serde_json::from_str::<serde_json::Value>(&sarif).unwrap()["runs"][0]["results"][0];
         assert_eq!(result["partialFingerprints"]["rollproofFinding/v1"], id);
         let text = rollproof::scenario::shipped::find(name).unwrap().text;

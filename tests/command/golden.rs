@@ -2,22 +2,17 @@
 //!
 //! Update them with `INSTA_UPDATE=always cargo test --test command golden`.
 
-use std::process::Command;
+use crate::common::{TestDir, repository_root};
+use crate::harness::{first_subdirectory, output_of, rollproof};
 
 #[test]
 fn fixed_seed_run_matches_the_text_json_and_svg_snapshots() {
-    let out = tempfile::tempdir().expect("there is room");
-    let ran = Command::new(env!("CARGO_BIN_EXE_rollproof"))
-        .args(["run", "--seed", "1", "--quiet", "--out"])
-        .arg(out.path())
-        .arg("scenarios/single-replica.toml")
-        .current_dir(env!("CARGO_MANIFEST_DIR"))
-        .output()
-        .expect("it runs");
-    assert_eq!(ran.status.code(), Some(1), "one replica is refuted: {}", String::from_utf8_lossy(&ran.stderr));
-    let runs = std::fs::read_dir(out.path().join("single-replica")).expect("its folder").flatten();
-    let folder = runs.map(|entry| entry.path()).find(|path| path.is_dir()).expect("the run's folder");
-    let read = |name: &str| std::fs::read_to_string(folder.join(name)).expect("it is written");
+    let out = TestDir::new();
+    let mut command = rollproof(&["run", "--seed", "1", "--quiet", "--out"]);
+    command.arg(out.path()).arg("scenarios/single-replica.toml").current_dir(repository_root());
+    output_of(&mut command).assert_code(1);
+    let folder = first_subdirectory(&out.join("single-replica"));
+    let read = |name: &str| out.read(folder.join(name));
     insta::assert_snapshot!("text", read("report.txt"));
     insta::assert_snapshot!("json", read("result.json"));
     insta::assert_snapshot!("svg", read("timeline.svg"));

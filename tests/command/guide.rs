@@ -12,6 +12,8 @@ use std::process::Command;
 use rayon::prelude::*;
 use rollproof::guide::{PAGES, find};
 
+use crate::common::{TestDir, repository_root};
+
 const README_TEXT: &str = include_str!("../../README.md");
 
 /// The `plans/upgrade.toml` scenario that the manual's examples refer to. It has no workers, so a proof is fast.
@@ -56,48 +58,38 @@ fn manual_page_text(name: &str) -> &'static str {
     find(name).expect("the page exists").text
 }
 
-fn repository_root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-}
-
 /// A temporary directory outside the checkout, with the files that the manual expects its reader to have.
-struct ExampleDir(tempfile::TempDir);
+struct ExampleDir(TestDir);
 
 impl ExampleDir {
     fn new() -> ExampleDir {
-        let workspace = ExampleDir(tempfile::tempdir().expect("a temporary directory"));
+        let workspace = ExampleDir(TestDir::new());
         let (blocks, _) = split_markdown(manual_page_text("import"));
         let manifest = blocks.iter().find(|block| block.language == "yaml").expect("the page has a manifest");
         let manifest = manifest.lines.join("\n") + "\n";
-        workspace.write("manifests/web.yaml", &manifest);
-        workspace.write("plans/upgrade.toml", EXAMPLE_UPGRADE_SCENARIO_TOML);
+        workspace.0.write("manifests/web.yaml", &manifest);
+        workspace.0.write("plans/upgrade.toml", EXAMPLE_UPGRADE_SCENARIO_TOML);
         for name in ["web", "cart", "search"].map(|name| format!("scenarios/shop/{name}.yaml")) {
             workspace
-                .write(&name, &fs::read_to_string(repository_root().join(&name)).expect("the example is readable"));
+                .0
+                .write(&name, fs::read_to_string(repository_root().join(&name)).expect("the example is readable"));
         }
         // The kubectl stub comes first on PATH, so no example can reach a real cluster.
-        let kubectl = workspace.write("bin/kubectl", KUBECTL_STUB_SCRIPT);
+        let kubectl = workspace.0.write("bin/kubectl", KUBECTL_STUB_SCRIPT);
         fs::set_permissions(kubectl, fs::Permissions::from_mode(0o755)).expect("the stub is executable");
-        symlink(env!("CARGO_BIN_EXE_rollproof"), workspace.0.path().join("bin/rollproof")).expect("a symbolic link");
+        symlink(env!("CARGO_BIN_EXE_rollproof"), workspace.0.join("bin/rollproof")).expect("a symbolic link");
         workspace
-    }
-
-    fn write(&self, name: &str, text: &str) -> PathBuf {
-        let path = self.0.path().join(name);
-        fs::create_dir_all(path.parent().expect("a parent directory")).expect("the directory is created");
-        fs::write(&path, text).expect("the file is written");
-        path
     }
 
     /// Runs a shell command. Returns its stdout, or an error if it does not exit with `expected`.
     fn run(&self, line: &str, expected: i32) -> Result<String, String> {
-        let path = format!("{}:{}", self.0.path().join("bin").display(), std::env::var("PATH").unwrap_or_default());
+        let path = format!("{}:{}", self.0.join("bin").display(), std::env::var("PATH").unwrap_or_default());
         let output = Command::new("bash")
             .args(["-o", "pipefail", "-c", line])
             .current_dir(self.0.path())
             .env_clear()
             .env("PATH", path)
-            .env("KUBECONFIG", self.0.path().join("kubeconfig"))
+            .env("KUBECONFIG", self.0.join("kubeconfig"))
             // Slurm and Kubernetes set these for the sharding recipes.
             .envs([("SLURM_ARRAY_TASK_ID", "1"), ("JOB_COMPLETION_INDEX", "1")])
             .output()
@@ -126,7 +118,7 @@ impl ExampleDir {
     /// Runs the `rollproof prove` command of a CI or cluster recipe, and checks that it writes the requested reports.
     fn run_ci_prove_command(&self, arguments: &str) -> Result<(), String> {
         let command = format!("rollproof prove {arguments}");
-        if arguments.contains("--baseline") && !self.0.path().join("plans/baseline.json").exists() {
+        if arguments.contains("--baseline") && !self.0.join("plans/baseline.json").exists() {
             self.run(&format!("{command} --update-baseline"), 0)?;
         }
         self.run(&format!("rm -rf proofs && {command}"), 0)?;
@@ -160,7 +152,7 @@ fn run_examples(text: &str) -> Result<(), String> {
                 let name = block.lines.first().and_then(|line| line.strip_prefix("# "));
                 if let Some(name) = name.filter(|name| [".yaml", ".toml", ".sh"].iter().any(|end| name.ends_with(end)))
                 {
-                    workspace.write(name, &(block.lines.join("\n") + "\n"));
+                    workspace.0.write(name, &(block.lines.join("\n") + "\n"));
                 }
                 prove_arguments(&block)
                     .into_iter()

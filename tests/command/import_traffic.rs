@@ -1,6 +1,6 @@
 //! Verdicts on manifests whose clients and load balancers the import has to assume.
 
-use std::process::Command;
+use crate::common::TestDir;
 
 const READINESS_PROBE_YAML: &str = "readinessProbe: {tcpSocket: {port: 80}, periodSeconds: 5},";
 const PRESTOP_HOOK_YAML: &str = "lifecycle: {preStop: {exec: {command: [sleep, '10']}}},";
@@ -33,15 +33,9 @@ spec: {{maxUnavailable: 1, selector: {{matchLabels: {{app: {name}}}}}}}
 }
 
 fn assert_exit_code(manifests: &str, strategy: &str, expected: i32) {
-    let folder = tempfile::tempdir().expect("a temporary directory can be created");
-    std::fs::write(folder.path().join("all.yaml"), manifests).expect("the directory is writable");
-    let output = Command::new(env!("CARGO_BIN_EXE_rollproof"))
-        .args(["run", "all.yaml", "--no-out", "--to", "1.34", "--strategy", strategy])
-        .current_dir(folder.path())
-        .output()
-        .expect("rollproof starts");
-    let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    assert_eq!(output.status.code(), Some(expected), "{strategy}: {stdout}{stderr}");
+    let dir = TestDir::with_files(&[("all.yaml", manifests)]);
+    let output = dir.run(&format!("run all.yaml --no-out --to 1.34 --strategy {strategy}"));
+    assert_eq!(output.code, Some(expected), "{strategy}: {}", output.text());
 }
 
 #[test]

@@ -3,7 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-use crate::labs::{replace_in_file, run_in};
+use crate::common::{TestDir, repository_root};
+use crate::labs::replace_in_file;
 
 /// A scenario without workers, which is quick to simulate.
 const WORKERLESS_SCENARIO_TOML: &str = "schema = 1
@@ -22,7 +23,7 @@ limit = [{ key = 'cluster.control_plane.replicas', max = 5 }]
 hint = [{ text = 'Use three.', edit = [{ file = 'plan.toml', replace = 'replicas = 1', with = 'replicas = 3' }] }]
 ";
 
-fn write_lab(folder: &Path) {
+fn write_lab(home: &TestDir, folder: &Path) {
     let solution = WORKERLESS_SCENARIO_TOML.replace("replicas = 1", "replicas = 3");
     for (name, text) in [
         ("lab.toml", LAB_SETTINGS_TOML),
@@ -30,30 +31,28 @@ fn write_lab(folder: &Path) {
         ("start/plan.toml", WORKERLESS_SCENARIO_TOML),
         ("solution/plan.toml", &solution),
     ] {
-        let path = folder.join(name);
-        fs::create_dir_all(path.parent().expect("a parent")).expect("the directory is created");
-        fs::write(path, text).expect("the file is written");
+        home.write(folder.join(name), text);
     }
 }
 
 /// A temporary directory with the lab in `course/quorum`.
-fn temp_dir_with_lab() -> tempfile::TempDir {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    write_lab(&home.path().join("course/quorum"));
+fn temp_dir_with_lab() -> TestDir {
+    let home = TestDir::new();
+    write_lab(&home, Path::new("course/quorum"));
     home
 }
 
 #[track_caller]
-fn assert_run(home: &Path, command: &str, code: i32, messages: &[&str]) {
-    let (found, text) = run_in(home, &command.split(' ').collect::<Vec<_>>());
-    let unwrapped = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(found == Some(code) && messages.iter().all(|it| unwrapped.contains(it)), "{command}: {found:?}: {text}");
+fn assert_run(home: &TestDir, command: &str, code: i32, messages: &[&str]) {
+    let mut output = home.run(command).assert_code(code);
+    for message in messages {
+        output = output.assert_says(message);
+    }
 }
 
 #[test]
 fn a_teachers_lab_is_started_solved_and_graded() {
-    let teacher = temp_dir_with_lab();
-    let home = teacher.path();
+    let home = &temp_dir_with_lab();
     assert_run(home, "lab start course/quorum class/ada/q class/ben/q", 0, &["Started 2 labs"]);
     assert_run(home, "lab hint class/ada/q", 0, &["Use three. In plan.toml, replace: replicas = 1 with: replicas = 3"]);
     replace_in_file(&home.join("class/ada/q/plan.toml"), "replicas = 1", "replicas = 3");
@@ -70,17 +69,16 @@ fn a_teachers_lab_is_started_solved_and_graded() {
 
 #[test]
 fn a_student_cannot_unlock_keys_by_editing_any_file_in_their_directory() {
-    let teacher = temp_dir_with_lab();
-    let (home, own) = (teacher.path(), teacher.path().join("class/eve/q"));
+    let home = &temp_dir_with_lab();
+    let own = home.join("class/eve/q");
     assert_run(home, "lab start course/quorum class/eve/q", 0, &["Keep quorum."]);
     replace_in_file(&own.join("plan.toml"), "strategy.name", "objective.quorum_breaks = 9\nstrategy.name");
     for forged in [own.clone(), own.join("forged")] {
-        let plan = fs::read_to_string(own.join("plan.toml")).expect("the file is readable");
-        write_lab(&forged);
+        let plan = home.read(own.join("plan.toml"));
+        write_lab(home, &forged);
         replace_in_file(&forged.join("lab.toml"), "['cluster.control_plane.replicas']", "true");
         assert_eq!(fs::read_to_string(own.join("plan.toml")).ok(), Some(plan));
-        fs::write(own.join("lab.id"), format!("lab = 'quorum'\nfolder = '{}'", forged.display()))
-            .expect("it is written");
+        home.write(own.join("lab.id"), format!("lab = 'quorum'\nfolder = '{}'", forged.display()));
         assert_run(home, "lab check class/eve/q", 2, &["lies inside the directory"]);
         assert_run(home, "lab check class/eve/q --lab course/quorum", 1, &["objective.quorum_breaks"]);
         assert_run(home, "lab status class --lab course --csv", 0, &["eve,quorum,Keeping quorum,not yet"]);
@@ -92,8 +90,8 @@ fn a_student_cannot_unlock_keys_by_editing_any_file_in_their_directory() {
 
 #[test]
 fn all_errors_of_a_lab_folder_are_reported_with_their_locations() {
-    let teacher = temp_dir_with_lab();
-    let (home, settings) = (teacher.path(), teacher.path().join("course/quorum/lab.toml"));
+    let home = &temp_dir_with_lab();
+    let settings = home.join("course/quorum/lab.toml");
     replace_in_file(&settings, "explanation", "explanaton");
     replace_in_file(&settings, "editable.'plan.toml'", "editable.'plans.toml'");
     replace_in_file(&settings, "replace = 'replicas = 1'", "replace = 'replicas = 2'");
@@ -106,8 +104,8 @@ fn all_errors_of_a_lab_folder_are_reported_with_their_locations() {
 
 #[test]
 fn lab_answers_reports_each_defect_of_a_lab() {
-    let teacher = temp_dir_with_lab();
-    let (home, settings) = (teacher.path(), teacher.path().join("course/quorum/lab.toml"));
+    let home = &temp_dir_with_lab();
+    let settings = home.join("course/quorum/lab.toml");
     replace_in_file(&settings, "with = 'replicas = 3'", "with = 'replicas = 2'");
     replace_in_file(&settings, "key = 'cluster.control_plane.replicas'", "key = 'cluster.replicas'");
     replace_in_file(&settings, "violates = 'etcd-quorum'", "violates = 'no-loss'\nnext = 'missing'");
@@ -124,14 +122,14 @@ fn lab_answers_reports_each_defect_of_a_lab() {
 
 #[test]
 fn every_file_of_the_builtin_labs_is_embedded_and_each_lab_names_the_next() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let list: serde_json::Value = serde_json::from_str(&run_in(home.path(), &["lab", "-o", "json"]).1).expect("JSON");
+    let home = TestDir::new();
+    let list: serde_json::Value = serde_json::from_str(&home.run("lab -o json").text()).expect("JSON");
     let names: Vec<&str> = list.as_array().into_iter().flatten().filter_map(|lab| lab["name"].as_str()).collect();
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/lab/builtin");
+    let source = repository_root().join("src/lab/builtin");
     assert_eq!(names, rollproof::lab::CATALOG.iter().map(|lab| lab.slug).collect::<Vec<_>>());
     assert_eq!(fs::read_dir(&source).map(Iterator::count).ok(), Some(names.len()));
     for (index, name) in names.iter().enumerate() {
-        assert_run(home.path(), &format!("lab export {} {name}", index + 1), 0, &["rollproof lab answers"]);
+        assert_run(&home, &format!("lab export {} {name}", index + 1), 0, &["rollproof lab answers"]);
         for part in ["start", "solution"] {
             let count = |root: &Path| fs::read_dir(root.join(name).join(part)).map_or(0, Iterator::count);
             assert_eq!(count(home.path()), count(&source), "{name}/{part}");

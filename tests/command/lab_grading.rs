@@ -3,25 +3,23 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::labs::{replace_in_file, run_in};
-
-fn repository_root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-}
+use crate::common::{TestDir, repository_root};
+use crate::harness::run_in;
+use crate::labs::replace_in_file;
 
 /// A temporary directory with one student's lab in `lab/`.
-struct StudentDir(tempfile::TempDir);
+struct StudentDir(TestDir);
 
 impl StudentDir {
     fn start_lab(number: &str) -> StudentDir {
-        let student = StudentDir(tempfile::tempdir().expect("a temporary directory"));
-        assert_eq!(run_in(student.0.path(), &["lab", "start", number, "lab"]).0, Some(0));
+        let student = StudentDir(TestDir::new());
+        student.0.run_args(&["lab", "start", number, "lab"]).assert_code(0);
         student
     }
 
     /// Creates a student's directory by copying a fixture from `tests/released`, as saved by an earlier release.
     fn from_released_fixture(fixture: &str) -> StudentDir {
-        let student = StudentDir(tempfile::tempdir().expect("a temporary directory"));
+        let student = StudentDir(TestDir::new());
         copy_files(&repository_root().join("tests/released").join(fixture), &student.file(""));
         student
     }
@@ -34,7 +32,7 @@ impl StudentDir {
     }
 
     fn file(&self, name: &str) -> PathBuf {
-        self.0.path().join("lab").join(name)
+        self.0.join("lab").join(name)
     }
 
     fn edit(self, file: &str, from: &str, to: &str) -> StudentDir {
@@ -45,9 +43,7 @@ impl StudentDir {
     /// Checks the lab, and asserts the exit code and a part of the output, regardless of line breaks.
     #[track_caller]
     fn assert_check(&self, code: i32, message: &str) {
-        let (found, text) = run_in(self.0.path(), &["lab", "check", "lab"]);
-        let unwrapped = text.split_whitespace().collect::<Vec<_>>().join(" ");
-        assert!(found == Some(code) && unwrapped.contains(message), "{found:?}: {text}");
+        self.0.run("lab check lab").assert_code(code).assert_says(message);
     }
 }
 
@@ -154,7 +150,7 @@ fn reasonable_solutions_and_synonyms_pass() {
 #[test]
 fn labs_started_with_release_0_2_keep_their_task_and_get_advice_that_applies() {
     let drain = StudentDir::from_released_fixture("labs-0.2/lab-3").edit("plan.toml", "in-place-no-drain", "kops-1.15");
-    assert_eq!(run_in(drain.0.path(), &["lab", "start", "3", "lab"]).0, Some(0));
+    drain.0.run("lab start 3 lab").assert_code(0);
     assert!(!drain.file("runbook.sh").exists() && drain.file("README.md").exists());
     drain.assert_check(0, "lab 3 passes");
     let activity =
@@ -165,8 +161,7 @@ fn labs_started_with_release_0_2_keep_their_task_and_get_advice_that_applies() {
 #[test]
 fn a_solved_lab_directory_does_not_pass_the_check_of_another_lab() {
     for student in [StudentDir::with_solution("7", "activity"), StudentDir::from_released_fixture("labs-0.2/lab-7")] {
-        let (code, text) = run_in(student.0.path(), &["lab", "check", "lab", "--lab", "2"]);
-        assert!(code == Some(1) && text.contains("holds lab 7, not lab 2"), "{text}");
+        student.0.run("lab check lab --lab 2").assert_code(1).assert_has("holds lab 7, not lab 2");
     }
     let copied = StudentDir::start_lab("2");
     fs::copy(repository_root().join("tests/released/labs-0.2/lab-7/plan.toml"), copied.file("plan.toml"))
@@ -191,7 +186,7 @@ fn commands_in_readmes_and_hints_work_and_print_the_sections_that_hints_name() {
         assert!(texts[0].contains("replay") && texts[0].contains("Goal: "), "{}", texts[0]);
         assert!(texts[0].lines().all(|line| line.chars().count() <= 80), "{}", texts[0]);
         for _ in 0..3 {
-            let (_, json) = run_in(&student.file(""), &["lab", "hint", "-o", "json"]);
+            let json = run_in(&student.file(""), &["lab", "hint", "-o", "json"]).text();
             let hint: serde_json::Value = serde_json::from_str(&json).expect("the hint is JSON");
             texts.push(hint["text"].as_str().expect("the hint has a text").to_owned());
         }
@@ -199,7 +194,8 @@ fn commands_in_readmes_and_hints_work_and_print_the_sections_that_hints_name() {
             texts.iter().flat_map(|it| quoted_rollproof_commands(it)).collect();
         let mut printed = String::new();
         for command in commands {
-            let (code, text) = run_in(&student.file(""), &command.split_whitespace().skip(1).collect::<Vec<_>>());
+            let output = run_in(&student.file(""), &command.split_whitespace().skip(1).collect::<Vec<_>>());
+            let (code, text) = (output.code, output.text());
             assert!(matches!(code, Some(0 | 1)), "lab {number}: {command}: {text}");
             printed.push_str(&text);
         }
@@ -213,30 +209,29 @@ fn commands_in_readmes_and_hints_work_and_print_the_sections_that_hints_name() {
 
 #[test]
 fn status_lists_every_student() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let path = |name: &str| home.path().join("class").join(name);
-    assert_eq!(run_in(home.path(), &["lab", "start", "5", "class/007/a/b/lab-5", "class/Zoë/lab-5"]).0, Some(0));
-    fs::write(path("007/a/b/lab-5/answers.toml"), rollproof::lab::CATALOG[4].answered()).expect("it is written");
+    let home = TestDir::new();
+    let path = |name: &str| home.join("class").join(name);
+    home.run("lab start 5 class/007/a/b/lab-5 class/Zoë/lab-5").assert_code(0);
+    home.write("class/007/a/b/lab-5/answers.toml", rollproof::lab::CATALOG[4].answered());
     copy_files(&repository_root().join("tests/released/labs-0.2/lab-7"), &path("misnamed/lab-7"));
     fs::rename(path("misnamed/lab-7/plan.toml"), path("misnamed/lab-7/plan.toml.txt")).expect("it is renamed");
     fs::create_dir(path("nothing")).expect("the directory is created");
-    fs::write(path("zipped.zip"), "PK").expect("it is written");
-    let (code, text) = run_in(home.path(), &["lab", "status", "class"]);
-    assert_eq!(code, Some(0), "{text}");
+    home.write("class/zipped.zip", "PK");
+    let text = home.run("lab status class").assert_code(0).text();
     insta::assert_snapshot!(text);
-    let (_, csv) = run_in(home.path(), &["lab", "status", "class", "--csv"]);
+    let csv = home.run("lab status class --csv").text();
     let students: Vec<&str> = csv.lines().filter_map(|line| line.split(',').next()).collect();
     assert_eq!(students, ["\u{feff}student", "'007", "Zoë", "misnamed", "nothing", "zipped.zip"]);
 }
 
 #[test]
 fn lab_start_creates_all_labs_or_a_range_unless_a_directory_is_in_use() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let count = |dir: &str| fs::read_dir(home.path().join(dir)).map_or(0, Iterator::count);
-    assert_eq!(run_in(home.path(), &["lab", "start", "--all", "ada"]).0, Some(0));
-    assert_eq!(run_in(home.path(), &["lab", "start", "4-6", "ben", "eve"]).0, Some(0));
+    let home = TestDir::new();
+    let count = |dir: &str| fs::read_dir(home.join(dir)).map_or(0, Iterator::count);
+    home.run("lab start --all ada").assert_code(0);
+    home.run("lab start 4-6 ben eve").assert_code(0);
     assert_eq!([count("ada"), count("ben"), count("eve")], [18, 3, 3]);
-    assert_eq!(run_in(home.path(), &["lab", "start", "1", "ben/lab-3"]).0, Some(0));
-    let (code, text) = run_in(home.path(), &["lab", "start", "--all", "ben"]);
-    assert!(code == Some(2) && text.contains("holds lab 1") && count("ben") == 4, "{text}");
+    home.run("lab start 1 ben/lab-3").assert_code(0);
+    let text = home.run("lab start --all ben").assert_code(2).text();
+    assert!(text.contains("holds lab 1") && count("ben") == 4, "{text}");
 }

@@ -1,14 +1,15 @@
 //! Tests the first edition of the labs through the library, and the `lab` commands from a student's point of view.
 
 use std::path::Path;
-use std::process::Command;
 use std::sync::atomic::AtomicBool;
 
 use rollproof::lab::{self, Lab, LabCheck};
-use rollproof::scenario::{self, Scenario};
+use rollproof::scenario::Scenario;
+
+use crate::common::{TestDir, assert_contains, parse};
 
 fn parse_scenario(text: &str) -> Scenario {
-    scenario::parse("plan.toml", text, &[], None).unwrap_or_else(|refused| panic!("{refused}"))
+    parse("plan.toml", text, &[])
 }
 
 fn check_lab(lab: &Lab, text: &str, answers: &str) -> LabCheck {
@@ -220,27 +221,18 @@ fn texts_fit_a_terminal_and_every_lab_has_a_goal_and_hints() {
 /// The expected answers to the labs' questions must match the program's actual output.
 #[test]
 fn expected_lab_answers_match_the_program_output() {
-    let run = |words: &[&str]| {
-        let home = tempfile::tempdir().expect("there is room");
-        let ran = Command::new(env!("CARGO_BIN_EXE_rollproof")).args(words).current_dir(home.path()).output();
-        String::from_utf8_lossy(&ran.expect("it runs").stdout).into_owned()
-    };
-    let home = tempfile::tempdir().expect("there is room");
-    let file = |lab: &Lab| {
-        let path = home.path().join(format!("{}.toml", lab.slug));
-        std::fs::write(&path, lab.start).expect("it can be written");
-        path.to_string_lossy().into_owned()
-    };
+    let run = |words: &[&str]| TestDir::new().run_args(words).stdout;
+    let home = TestDir::new();
+    let file = |lab: &Lab| home.write(format!("{}.toml", lab.slug), lab.start).to_string_lossy().into_owned();
     let flow = run(&["run", &file(&lab::exercises::version_flow::LAB)]);
     assert!(flow.contains("minimum members up: 2"), "{flow}");
     let units: Vec<&str> = flow.lines().filter_map(|line| line.strip_prefix("  ")?.split(' ').next()).collect();
     let place = |unit: &str| units.iter().position(|one| *one == unit).expect("a row");
     assert!(place("master-1") < place("master-2") && place("master-3") < place("workers-1"), "{flow}");
     let found = run(&["prove", &file(&lab::exercises::counterexample::LAB), "--faults", "0"]);
-    assert!(
-        found.contains("no-exposure") && found.contains("refused") && found.contains("drain of workers-"),
-        "{found}"
-    );
+    assert_contains(&found, "no-exposure");
+    assert_contains(&found, "refused");
+    assert_contains(&found, "drain of workers-");
     let strategies = "kops,gke-surge,in-place-no-drain";
     let plan = file(&lab::exercises::compare::LAB);
     let compared = run(&["compare", &plan, "--strategies", strategies, "--seeds", "20"]);
@@ -248,17 +240,6 @@ fn expected_lab_answers_match_the_program_output() {
     assert!(refuted("in-place-no-drain") && !refuted("kops"), "{compared}");
     let (_, why) = compared.split_once("  gke-surge\n").expect("its own lines");
     assert!(why.starts_with("    longest upgrade phases: surge-wait "), "{compared}");
-}
-
-/// Runs the command in `working_dir`. Returns the exit code, and stdout followed by stderr.
-pub(crate) fn run_in(working_dir: &Path, arguments: &[&str]) -> (Option<i32>, String) {
-    let ran = Command::new(env!("CARGO_BIN_EXE_rollproof"))
-        .args(arguments)
-        .current_dir(working_dir)
-        .output()
-        .expect("it runs");
-    let text = String::from_utf8_lossy(&ran.stdout).into_owned() + &String::from_utf8_lossy(&ran.stderr);
-    (ran.status.code(), text)
 }
 
 /// Replaces the first occurrence of `from` in a file.
@@ -270,11 +251,12 @@ pub(crate) fn replace_in_file(path: &Path, from: &str, to: &str) {
 
 #[test]
 fn a_lab_session_from_start_to_pass_matches_its_snapshot() {
-    let home = tempfile::tempdir().expect("there is room");
-    let (manifests, facts) = (home.path().join("mine/web.yaml"), home.path().join("mine/rollproof-facts.toml"));
+    let home = TestDir::new();
+    let (manifests, facts) = (home.join("mine/web.yaml"), home.join("mine/rollproof-facts.toml"));
     let mut transcript = String::new();
     let mut says = |words: &[&str]| {
-        let (code, text) = run_in(home.path(), words);
+        let output = home.run_args(words);
+        let (code, text) = (output.code, output.text());
         transcript.push_str(&format!("$ rollproof {}\n{text}[{}]\n\n", words.join(" "), code.unwrap_or(-1)));
         code
     };
@@ -295,7 +277,7 @@ fn a_lab_session_from_start_to_pass_matches_its_snapshot() {
     replace_in_file(&manifests, "Seconds: 60", "Seconds: 60 # unchanged");
     assert_eq!(says(&["lab", "check", "mine"]), Some(1));
     replace_in_file(&manifests, "3600", "10");
-    assert_eq!(run_in(home.path(), &["lab", "start", "10", "mine"]).0, Some(0), "starting again keeps the work");
+    assert_eq!(home.run("lab start 10 mine").code, Some(0), "starting again keeps the work");
     assert_eq!(says(&["lab", "check", "mine"]), Some(0));
     assert_eq!(says(&["lab", "status"]), Some(0));
     insta::assert_snapshot!(transcript);
@@ -303,88 +285,80 @@ fn a_lab_session_from_start_to_pass_matches_its_snapshot() {
 
 #[test]
 fn lab_questions_are_answered_in_answers_toml() {
-    let home = tempfile::tempdir().expect("there is room");
+    let home = TestDir::new();
     let lab = &lab::exercises::version_flow::LAB;
-    assert_eq!(run_in(home.path(), &["lab", "start", "5", "flow"]).0, Some(0));
-    let (code, text) = run_in(home.path(), &["lab", "check", "flow"]);
-    assert!(code == Some(1) && text.contains("Which control-plane node is replaced first?"), "{text}");
-    std::fs::write(home.path().join("flow/answers.toml"), lab.answered()).expect("it can be written");
-    assert_eq!(run_in(home.path(), &["lab", "check", "flow"]).0, Some(0));
+    home.run("lab start 5 flow").assert_code(0);
+    home.run("lab check flow").assert_code(1).assert_has("Which control-plane node is replaced first?");
+    home.write("flow/answers.toml", lab.answered());
+    home.run("lab check flow").assert_code(0);
 }
 
 #[test]
 fn invalid_lab_folders_and_files_exit_2_with_help() {
-    let home = tempfile::tempdir().expect("there is room");
+    let home = TestDir::new();
     for words in [&["lab", "start", "99", "x"][..], &["lab", "check", "nowhere"], &["lab", "hint", "nowhere"]] {
-        let (code, text) = run_in(home.path(), words);
-        assert!(code == Some(2) && text.contains("help: "), "{text}");
+        home.run_args(words).assert_code(2).assert_has("help: ");
     }
-    assert_eq!(run_in(home.path(), &["lab", "start", "1", "one"]).0, Some(0));
-    std::fs::write(home.path().join("one/plan.toml"), "schema = ").expect("it can be written");
-    assert_eq!(run_in(home.path(), &["lab", "check", "one"]).0, Some(2));
-    std::fs::remove_file(home.path().join("one/lab.id")).expect("the file exists");
-    std::fs::write(home.path().join("one/plan.toml"), lab::CATALOG[0].start.replace("lab-why-ha", "mine")).expect("so");
-    let (code, text) = run_in(home.path(), &["lab", "check", "one"]);
-    assert!(code == Some(2) && text.contains("does not match any lab"), "{text}");
+    home.run("lab start 1 one").assert_code(0);
+    home.write("one/plan.toml", "schema = ");
+    home.run("lab check one").assert_code(2);
+    std::fs::remove_file(home.join("one/lab.id")).expect("the file exists");
+    home.write("one/plan.toml", lab::CATALOG[0].start.replace("lab-why-ha", "mine"));
+    home.run("lab check one").assert_code(2).assert_has("does not match any lab");
 }
 
 #[test]
 fn syntax_error_in_answers_file_is_reported_with_its_line() {
-    let home = tempfile::tempdir().expect("there is room");
-    assert_eq!(run_in(home.path(), &["lab", "start", "5", "flow"]).0, Some(0));
-    std::fs::write(home.path().join("flow/answers.toml"), "first = master-1\n").expect("it can be written");
-    let (code, text) = run_in(home.path(), &["lab", "check", "flow"]);
-    assert!(code == Some(2) && text.contains("flow/answers.toml:1:"), "{text}");
+    let home = TestDir::new();
+    home.run("lab start 5 flow").assert_code(0);
+    home.write("flow/answers.toml", "first = master-1\n");
+    home.run("lab check flow").assert_code(2).assert_has("flow/answers.toml:1:");
 }
 
 #[test]
 fn lab_answers_prints_solutions_with_explanations() {
-    let home = tempfile::tempdir().expect("there is room");
-    let (code, text) = run_in(home.path(), &["lab", "answers"]);
-    assert_eq!(code, Some(0), "{text}");
+    let home = TestDir::new();
+    let text = home.run("lab answers").assert_code(0).text();
     assert_eq!(text.matches("this solution was just checked and passes").count(), lab::CATALOG.len(), "{text}");
-    assert!(
-        text.contains("  web.yaml:\n    +         lifecycle:") && text.contains("The preStop hook delays"),
-        "{text}"
-    );
+    assert_contains(&text, "  web.yaml:\n    +         lifecycle:");
+    assert_contains(&text, "The preStop hook delays");
     assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
-    let (code, text) = run_in(home.path(), &["lab", "answers", "19"]);
-    assert!(code == Some(2) && text.contains("there is no lab 19"), "{text}");
+    home.run("lab answers 19").assert_code(2).assert_has("there is no lab 19");
 }
 
 /// Creates labs for three students: one passed two labs, one has a broken file, and one's name is a spreadsheet
 /// formula.
-fn create_class(home: &Path) {
+fn create_class(home: &TestDir) {
     for (student, number) in [("ada", "1"), ("ada", "5"), ("ben", "10"), ("=1+1", "13")] {
         let folder = format!("class/{student}/lab-{number}");
-        assert_eq!(run_in(home, &["lab", "start", number, &folder]).0, Some(0));
+        home.run_args(&["lab", "start", number, &folder]).assert_code(0);
     }
-    let file = |name: &str, text: &str| std::fs::write(home.join("class").join(name), text).expect("it can be written");
-    file("ada/lab-1/plan.toml", lab::exercises::why_ha::LAB.solution);
-    file("ada/lab-5/answers.toml", &lab::exercises::version_flow::LAB.answered());
-    file("ben/lab-10/web.yaml", "apiVersion: v1\nkind: [Service\n");
+    home.write("class/ada/lab-1/plan.toml", lab::exercises::why_ha::LAB.solution);
+    home.write("class/ada/lab-5/answers.toml", lab::exercises::version_flow::LAB.answered());
+    home.write("class/ben/lab-10/web.yaml", "apiVersion: v1\nkind: [Service\n");
     // An earlier release wrote a `.passed` file after a passed check. `lab status` must not trust that file.
-    file("=1+1/lab-13/.passed", "");
+    home.write("class/=1+1/lab-13/.passed", "");
 }
 
 #[test]
 fn lab_status_shows_all_students_as_a_table_and_as_csv() {
-    let home = tempfile::tempdir().expect("there is room");
-    create_class(home.path());
-    let (code, text) = run_in(home.path(), &["lab", "status", "class", "--quiet"]);
-    assert_eq!(code, Some(0), "{text}");
+    let home = TestDir::new();
+    create_class(&home);
+    let text = home.run("lab status class --quiet").assert_code(0).text();
     insta::assert_snapshot!("class", text);
-    let (_, csv) = run_in(home.path(), &["lab", "status", "class", "--csv", "--quiet"]);
+    let csv = home.run("lab status class --csv --quiet").text();
     insta::assert_snapshot!("class_csv", csv);
-    let (code, text) = run_in(home.path(), &["lab", "status", "class"]);
+    let output = home.run("lab status class");
+    let (code, text) = (output.code, output.text());
     assert!(code == Some(0) && text.contains("ben/lab-10/web.yaml:"), "why it cannot be read is said: {text}");
 }
 
 #[test]
 fn lab_commands_support_json_output() {
-    let home = tempfile::tempdir().expect("there is room");
+    let home = TestDir::new();
     let json = |words: &[&str]| -> (Option<i32>, serde_json::Value) {
-        let (code, text) = run_in(home.path(), &[words, &["-o", "json"]].concat());
+        let output = home.run_args(&[words, &["-o", "json"]].concat());
+        let (code, text) = (output.code, output.text());
         (code, serde_json::from_str(&text).unwrap_or_else(|error| panic!("{words:?}: {error}: {text}")))
     };
     let (_, list) = json(&["lab"]);

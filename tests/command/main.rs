@@ -19,6 +19,7 @@ mod facts;
 mod formats;
 mod golden;
 mod guide;
+mod harness;
 mod import;
 mod import_traffic;
 mod lab_authoring;

@@ -3,11 +3,9 @@
 
 #![expect(clippy::unwrap_used, reason = "a panic in a helper fails the test that called it")]
 
-use std::fs;
-
 use serde_json::{Value, json};
 
-use crate::common;
+use crate::common::TestDir;
 
 const FAST_PROBE_TIMING_YAML: &str = "periodSeconds: 2, failureThreshold: 1";
 const PRESTOP_SLEEP_YAML: &str = "lifecycle: {preStop: {exec: {command: [sleep, '15']}}}";
@@ -65,13 +63,11 @@ fn host_daemon_set_yaml(id: &str, container: &str) -> String {
 }
 
 /// Runs a subcommand on the manifests in a new directory. Returns its standard output and that directory.
-fn run_subcommand_on_manifests(command: &str, manifests: &str, arguments: &str) -> (String, tempfile::TempDir) {
-    let directory = tempfile::tempdir().unwrap();
-    fs::write(directory.path().join("in.yaml"), manifests).unwrap();
-    let words = [command, "in.yaml"].into_iter().chain(arguments.split_whitespace());
-    let output = common::rollproof().args(words).current_dir(directory.path()).output().unwrap();
-    assert!(!output.stdout.is_empty(), "{}", String::from_utf8_lossy(&output.stderr));
-    (String::from_utf8(output.stdout).unwrap(), directory)
+fn run_subcommand_on_manifests(command: &str, manifests: &str, arguments: &str) -> (String, TestDir) {
+    let directory = TestDir::with_files(&[("in.yaml", manifests)]);
+    let output = directory.run(&format!("{command} in.yaml {arguments}"));
+    assert!(!output.stdout.is_empty(), "{}", output.stderr);
+    (output.stdout, directory)
 }
 
 fn run_result_json(manifests: &str, arguments: &str) -> Value {
@@ -94,7 +90,7 @@ fn advised_patch_file_text(manifests: &str, arguments: &str, file_name: &str) ->
     let (report, directory) =
         run_subcommand_on_manifests("advise", manifests, &format!("--seeds 2 --jobs 1 --patch fixes {arguments}"));
     assert!(report.contains("HOLDS with the patched manifests"), "{report}");
-    fs::read_to_string(directory.path().join("fixes").join(file_name)).unwrap()
+    directory.read(format!("fixes/{file_name}"))
 }
 
 #[test]

@@ -2,13 +2,12 @@
 
 #![expect(clippy::unwrap_used, reason = "a panic in a helper fails the test that called it")]
 
-use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
 
 use serde_json::Value;
 
-use crate::common;
+use crate::common::TestDir;
+use crate::harness::{CommandOutput, first_subdirectory, output_with_stdin};
 
 const SCENARIO_TOML: &str = r#"schema = 1
 [cluster]
@@ -48,21 +47,12 @@ spec: {selector: {app: web}, ports: [{port: 80}]}
 /// Options that keep a proof to a few runs.
 const SHORT_PROOF_COMMAND: &str = "prove plan.toml --faults 0 --bound 0.5 --seeds 8";
 
-struct CommandOutput {
-    code: Option<i32>,
-    stdout: String,
-    stderr: String,
-}
-
 /// A working directory that contains `plan.toml` and `web.yaml`.
-struct WorkingDir(tempfile::TempDir);
+struct WorkingDir(TestDir);
 
 impl WorkingDir {
     fn new() -> WorkingDir {
-        let dir = tempfile::tempdir().unwrap();
-        std::fs::write(dir.path().join("plan.toml"), SCENARIO_TOML).unwrap();
-        std::fs::write(dir.path().join("web.yaml"), MANIFESTS_WITHOUT_PRESTOP).unwrap();
-        WorkingDir(dir)
+        WorkingDir(TestDir::with_files(&[("plan.toml", SCENARIO_TOML), ("web.yaml", MANIFESTS_WITHOUT_PRESTOP)]))
     }
 
     fn run(&self, line: &str, variables: &[(&str, &str)]) -> CommandOutput {
@@ -71,14 +61,8 @@ impl WorkingDir {
 
     /// `variables` are named without the `ROLLPROOF_` prefix.
     fn run_with_stdin(&self, line: &str, variables: &[(&str, &str)], stdin: &str) -> CommandOutput {
-        let mut command = common::rollproof();
-        command.args(line.split_whitespace()).current_dir(self.0.path());
-        command.envs(variables.iter().map(|(name, value)| (format!("ROLLPROOF_{name}"), value)));
-        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-        child.stdin.take().unwrap().write_all(stdin.as_bytes()).unwrap();
-        let output = child.wait_with_output().unwrap();
-        let text = |bytes| String::from_utf8(bytes).unwrap();
-        CommandOutput { code: output.status.code(), stdout: text(output.stdout), stderr: text(output.stderr) }
+        let variables = variables.iter().map(|(name, value)| (format!("ROLLPROOF_{name}"), value));
+        output_with_stdin(self.0.command(line).envs(variables), stdin)
     }
 
     /// The stdout of a command that must succeed or reach a verdict.
@@ -94,7 +78,7 @@ impl WorkingDir {
             let mut entries = std::fs::read_dir(path).ok()?.map(|entry| entry.unwrap().path());
             entries.find_map(|path| if path.ends_with(name) { Some(path) } else { find_path_named(&path, name) })
         }
-        find_path_named(&self.0.path().join(dir), name).map(|path| std::fs::read_to_string(path).unwrap())
+        find_path_named(&self.0.join(dir), name).map(|path| std::fs::read_to_string(path).unwrap())
     }
 }
 
@@ -316,8 +300,7 @@ fn shards_record_the_environment_and_merge_ignores_it() {
 fn advise_patches_manifests_read_from_stdin() {
     let workspace = WorkingDir::new();
     workspace.stdout("advise web.yaml --seeds 2 --patch from-file", &[]);
-    let piped = workspace.run_with_stdin("advise - --seeds 2 --patch from-stdin", &[], MANIFESTS_WITHOUT_PRESTOP);
-    assert_eq!(piped.code, Some(0), "{}", piped.stderr);
+    workspace.run_with_stdin("advise - --seeds 2 --patch from-stdin", &[], MANIFESTS_WITHOUT_PRESTOP).assert_code(0);
     let patch = workspace.read_first_file_named("from-stdin", "deployment-web.yaml").unwrap();
     assert!(patch.contains("preStop"), "{patch}");
     assert_eq!(Some(patch), workspace.read_first_file_named("from-file", "deployment-web.yaml"));
@@ -328,8 +311,7 @@ fn advise_patches_manifests_read_from_stdin() {
 #[test]
 fn clap_definitions_are_consistent() {
     // Generating completions calls `clap::Command::build` on every subcommand, as `Command::debug_assert` does.
-    let finished = WorkingDir::new().run("completions bash", &[]);
-    assert_eq!(finished.code, Some(0), "{}", finished.stderr);
+    WorkingDir::new().run("completions bash", &[]).assert_code(0);
 }
 
 #[test]
@@ -414,13 +396,12 @@ fn every_alias_resolves_to_its_own_existing_name() {
 fn run_writes_its_result_files_reproducibly() {
     let dir = WorkingDir::new();
     let run = || dir.run("run plan.toml --seed 7 --out o --set name='plan' --set limits.horizon='2m'", &[]);
-    let finished = run();
-    assert_eq!(finished.code, Some(3), "{}{}", finished.stdout, finished.stderr);
-    let folder = std::fs::read_dir(dir.0.path().join("o/plan")).unwrap().next().unwrap().unwrap().path();
+    run().assert_code(3);
+    let folder = first_subdirectory(&dir.0.join("o/plan"));
     let read = |name: &str| std::fs::read(folder.join(name)).unwrap();
     let files = ["result.json", "report.txt", "timeline.svg", "timeline.png", "scenario.toml"];
     let first = files.map(read);
-    assert_eq!(run().code, Some(3));
+    run().assert_code(3);
     assert!(first == files.map(read));
     let back: Value = serde_json::from_slice(&first[0]).unwrap();
     assert_eq!((&back["seed"], &back["verdict"]), (&7.into(), &"undecided".into()));

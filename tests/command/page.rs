@@ -5,14 +5,13 @@
 use rollproof::report::replay;
 use serde_json::Value as Json;
 
-use crate::common::{finished, load};
+use crate::common::{load, run_traced};
 
 const REQUEST_DROPPING_OVERRIDES: [&str; 2] = ["app.web.pre_stop=\"0s\"", "app.web.on_sigterm=\"exit\""];
 
 fn render_page(name: &str, overrides: &[&str], seed: u64) -> String {
-    let finished = finished(&load(name, overrides), seed, true);
-    let trace = finished.trace.expect("it was asked for");
-    replay::render(&finished.outcome, &trace, "rollproof run it").expect("it can be drawn")
+    let (outcome, trace) = run_traced(&load(name, overrides), seed);
+    replay::render(&outcome, &trace, "rollproof run it").expect("it can be drawn")
 }
 
 /// Parses the JSON data embedded in the page.

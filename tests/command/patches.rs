@@ -1,20 +1,15 @@
 //! Tests `advise --patch`: the verdict applies to the written patch, and the report says how to apply the patch.
 
-#![expect(clippy::unwrap_used, reason = "a panic in a helper fails the test that called it")]
-
-use std::fs;
-use std::sync::atomic::AtomicBool;
-
 use rollproof::import::{InputFiles, Options, import};
+use rollproof::prove::ExecOptions;
 use rollproof::prove::advise::{AdviseOptions, advise};
 use rollproof::prove::patch::Patch;
-use rollproof::prove::{ExecOptions, NoJournal};
 use rollproof::report::kustomize;
 use rollproof::scenario::Scenario;
 use rollproof::sim::outcome::Verdict;
 use serde_json::{Value, json};
 
-use crate::common;
+use crate::common::{TestDir, assert_contains, exec_options};
 
 /// A workload whose only problem is a missing preStop hook.
 const WEB_WITHOUT_PRESTOP_YAML: &str = "
@@ -44,15 +39,8 @@ spec: {maxUnavailable: 1, selector: {matchLabels: {app: web}}}
 
 /// Runs `advise` in a new directory with these files. Returns the exit code and the standard output.
 fn run_advise(files: &[(&str, &str)], arguments: &str) -> (Option<i32>, String) {
-    let directory = tempfile::tempdir().unwrap();
-    for (name, text) in files {
-        let path = directory.path().join(name);
-        fs::create_dir_all(path.parent().unwrap()).unwrap();
-        fs::write(path, text).unwrap();
-    }
-    let words = ["advise", "--seeds", "2", "--jobs", "1"].into_iter().chain(arguments.split(' '));
-    let output = common::rollproof().args(words).current_dir(directory.path()).output().unwrap();
-    (output.status.code(), String::from_utf8(output.stdout).unwrap())
+    let output = TestDir::with_files(files).run(&format!("advise --seeds 2 --jobs 1 {arguments}"));
+    (output.code, output.stdout)
 }
 
 #[test]
@@ -62,10 +50,8 @@ fn a_change_that_is_not_in_the_patch_does_not_count_for_its_verdict() {
     let files = [("web.yaml", hooked.as_str())];
     let (code, text) = run_advise(&files, "web.yaml --patch fixes");
     assert!(code == Some(1) && text.starts_with("✗ REFUTED with the patch alone"), "{text}");
-    assert!(
-        text.contains("✓ HOLDS once the changes by hand") && text.contains("- Deployment shop/web: make the"),
-        "{text}"
-    );
+    assert_contains(&text, "✓ HOLDS once the changes by hand");
+    assert_contains(&text, "- Deployment shop/web: make the");
     let result: Value = serde_json::from_str(&run_advise(&files, "web.yaml --patch fixes -o json").1).unwrap();
     let patch = &result["patch"];
     assert_eq!(
@@ -107,12 +93,9 @@ fn kustomize_component_can_be_built_without_the_manifests() {
     let imported =
         import(&InputFiles::of_text("web.yaml", WEB_WITHOUT_PRESTOP_YAML).unwrap(), &Options::default()).unwrap();
     let scenario = Scenario::from_toml(&imported.scenario).unwrap();
-    let stop = AtomicBool::new(false);
-    let mut work =
-        ExecOptions { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
     let mut question = AdviseOptions::default();
     question.seeds = 2;
-    let advice = advise(&scenario, &question, &mut work).unwrap();
+    let advice = advise(&scenario, &question, &mut exec_options(1)).unwrap();
     let version = scenario.spec.control_plane.from;
     let files = kustomize::files(&advice, &imported.workloads, version);
     let patch = &files.iter().find(|(name, _)| name == "deployment-web.yaml").unwrap().1;
@@ -125,9 +108,9 @@ fn kustomize_component_can_be_built_without_the_manifests() {
 fn timed_out_patch_verification_reports_its_seed_count_and_keeps_a_refutation() {
     let (files, options) = (InputFiles::of_text("web.yaml", WEB_WITHOUT_PRESTOP_YAML).unwrap(), Options::default());
     let scenario = Scenario::from_toml(&import(&files, &options).unwrap().scenario).unwrap();
-    let (stop, stages) = (AtomicBool::new(false), std::sync::Mutex::new(Vec::new()));
+    let stages = std::sync::Mutex::new(Vec::new());
     let progress = |stage: &str, _, total| stages.lock().unwrap().push((stage.to_owned(), total));
-    let mut work = ExecOptions { jobs: 1, progress: &progress, stop: &stop, over: &|| false, journal: &mut NoJournal };
+    let mut work = ExecOptions { progress: &progress, ..exec_options(1) };
     let mut question = AdviseOptions::default();
     question.seeds = 3;
     let mut advice = advise(&scenario, &question, &mut work).unwrap();

@@ -22,6 +22,8 @@ use rollproof::scenario::{self, Extensions, Scenario};
 use rollproof::sim::outcome::Verdict;
 use rollproof::sim::{PauseReason, RunOptions, Simulation, run};
 
+use crate::common::{self, exec_options, parse};
+
 /// A cluster with only control-plane nodes, followed by the TOML in `extra_toml`. A run takes less than a millisecond.
 fn control_plane_only_scenario(replicas: u32, extra_toml: &str) -> Scenario {
     control_plane_with_strategy(None, replicas, extra_toml)
@@ -57,8 +59,7 @@ fn try_prove(
     jobs: usize,
     journal: &mut dyn Journal,
 ) -> Result<Proof, SearchFailure> {
-    let stop = AtomicBool::new(false);
-    let mut work = ExecOptions { jobs, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal };
+    let mut work = ExecOptions { journal, ..exec_options(jobs) };
     prove(plan, request, &mut work)
 }
 
@@ -78,7 +79,7 @@ fn etcd_crash_during_a_three_node_upgrade_breaks_quorum_and_replays() {
     assert_eq!((found.faults, found.law.as_str()), (1, "etcd-quorum"));
     assert!((2..12).contains(&found.chain.len()), "{:#?}", found.chain);
     assert!(found.chain.iter().any(|line| line.contains("etcd-member-stop")), "{:#?}", found.chain);
-    let again = scenario::parse("counterexample.toml", &found.scenario, &[], None).expect("it is a scenario");
+    let again = parse("counterexample.toml", &found.scenario, &[]);
     assert_eq!(again.faults.len(), 1);
     let outcome = run(&again, found.seed, RunOptions::default()).expect("it runs").outcome;
     assert_eq!((outcome.verdict, &outcome.digest), (Verdict::Refuted, &found.digest));
@@ -172,8 +173,7 @@ fn a_proof_that_was_stopped_and_resumed_gives_the_same_bytes() {
     for after in 1..whole.batches.len() {
         let stop = AtomicBool::new(false);
         let mut journal = StoppingJournal { finished_batches: Vec::new(), stop_after_batches: after, stop: &stop };
-        let mut work =
-            ExecOptions { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut journal };
+        let mut work = ExecOptions { journal: &mut journal, stop: &stop, ..exec_options(2) };
         assert!(matches!(prove(&plan, &ask, &mut work), Err(SearchFailure::Stopped)), "after {after} batches");
         stop.store(false, Ordering::Relaxed);
         let resumed = try_prove(&plan, &ask, 2, &mut journal).expect("it goes on");
@@ -187,9 +187,9 @@ fn verify_certificate(certificate: &Certificate) -> Result<(), String> {
     if let Some(why) = certificate.forged(&plan) {
         return Err(why);
     }
-    let (stop, looks, mut verifier) = (AtomicBool::new(false), AtomicU64::new(0), Verifier::new(certificate, 1));
+    let (looks, mut verifier) = (AtomicU64::new(0), Verifier::new(certificate, 1));
     let over = || certificate.was_over(looks.fetch_add(1, Ordering::Relaxed));
-    let mut work = ExecOptions { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &over, journal: &mut verifier };
+    let mut work = ExecOptions { over: &over, journal: &mut verifier, ..exec_options(2) };
     let again = prove(&plan, &ask, &mut work).map_err(|failed| failed.to_string())?;
     match (verifier.differing.first(), certificate.disagreement(&again)) {
         (Some(batch), _) => Err(format!("{batch} differs")),
@@ -234,10 +234,9 @@ fn proof_that_runs_out_of_time_is_undecided_and_still_verifies() {
     let (plan, ask) = (control_plane_only_scenario(3, ""), proof_request(1, &["scheduler-crash"], &["etcd-quorum"]));
     let mut whole = false;
     for after in 0..50 {
-        let (stop, looks) = (AtomicBool::new(false), AtomicU64::new(0));
+        let looks = AtomicU64::new(0);
         let over = || looks.fetch_add(1, Ordering::Relaxed) >= after;
-        let mut work =
-            ExecOptions { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &over, journal: &mut NoJournal };
+        let mut work = ExecOptions { over: &over, ..exec_options(2) };
         let proof = prove(&plan, &ask, &mut work).expect("a proof");
         assert_eq!(verify_certificate(&certificate(&plan, &ask, &proof)), Ok(()), "after {after} looks");
         if proof.verdict == Verdict::Holds {
@@ -252,8 +251,7 @@ fn proof_that_runs_out_of_time_is_undecided_and_still_verifies() {
 
 #[test]
 fn every_fault_kind_and_target_round_trips_through_toml() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios/book-ch18.toml");
-    let plan = scenario::load(std::path::Path::new(path), &[], None).unwrap_or_else(|refused| panic!("{refused}"));
+    let plan = common::load("book-ch18", &[]);
     for aimed in TargetedFault::all(CATALOG, &plan.spec) {
         let mut fault = aimed.when(Trigger::At(Time::ZERO + Span::secs(90)));
         fault.lasting = fault.lasting.map(|lasting| lasting + Span::secs(1));
@@ -284,7 +282,7 @@ fn a_refutation_by_a_fault_without_a_target_replays() {
     let proof = run_proof(&plan, &proof_request(1, &["quota-refused"], &["completion"]));
     assert_eq!(proof.verdict, Verdict::Refuted, "{}", proof.finding);
     let found = proof.counterexample.expect("a refutation has one");
-    let again = scenario::parse("counterexample.toml", &found.scenario, &[], None).expect("it is a scenario");
+    let again = parse("counterexample.toml", &found.scenario, &[]);
     assert_eq!(run(&again, found.seed, RunOptions::default()).expect("it runs").outcome.digest, found.digest);
 }
 
@@ -304,8 +302,7 @@ fn run_comparison(plans: &[(&str, Scenario)], seeds: u64) -> Comparison {
 fn try_compare(stop: &AtomicBool, plans: &[(&str, Scenario)], seeds: u64) -> Result<Comparison, SearchFailure> {
     let variants: Vec<Variant> =
         plans.iter().map(|(name, plan)| Variant { name: (*name).to_owned(), plan: plan.clone() }).collect();
-    let journal = &mut NoJournal;
-    let mut work = ExecOptions { jobs: 2, progress: &|_, _, _| {}, stop, over: &|| false, journal };
+    let mut work = ExecOptions { stop, ..exec_options(2) };
     compare(&plans[0].1, &variants, (seeds, 0.95), &mut work)
 }
 
@@ -380,9 +377,7 @@ fn variant_names_are_never_truncated_at_any_terminal_width() {
 
 #[test]
 fn a_rollout_that_makes_no_progress_can_be_explained() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios/recreate.toml");
-    let bad = ["app.web.rollout.image=\"never-ready\"".to_owned()];
-    let plan = scenario::load(std::path::Path::new(path), &bad, None).unwrap_or_else(|refused| panic!("{refused}"));
+    let plan = common::load("recreate", &["app.web.rollout.image=\"never-ready\""]);
     let finished = run(&plan, 1, RunOptions { trace: true, ..RunOptions::default() }).expect("it runs");
     let reason = finished.outcome.reasons.iter().find(|reason| reason.law == "rollout-progress").expect("it breaks");
     assert!(!rollproof::prove::explain::reason(&finished, reason).is_empty());
@@ -443,9 +438,7 @@ fn fault_counts_are_weighted_by_their_poisson_probability() {
 }
 
 fn prove_with_search_mode(plan: &Scenario, request: &ProveOptions, search_mode: SearchOptions) -> Proof {
-    let (stop, journal) = (AtomicBool::new(false), &mut NoJournal);
-    let mut work = ExecOptions { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal };
-    prove_within(plan, request, search_mode, &mut work).unwrap_or_else(|failed| panic!("{failed}"))
+    prove_within(plan, request, search_mode, &mut exec_options(2)).unwrap_or_else(|failed| panic!("{failed}"))
 }
 
 /// The results of the single-fault stage: refuting fault kinds, violated invariants, longest time at risk, most lost
@@ -484,8 +477,7 @@ fn stopping_runs_at_recovery_finds_the_same_failures_as_full_runs() {
 /// A deleted pod leaves stale conntrack entries on its clients' nodes, which lose requests minutes later.
 #[test]
 fn stale_conntrack_entries_keep_a_run_from_stopping_early() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios/flaws/drained-without-controllers-repaired.toml");
-    let plan = scenario::load(std::path::Path::new(path), &[], None).unwrap_or_else(|refused| panic!("{refused}"));
+    let plan = common::load("flaws/drained-without-controllers-repaired", &[]);
     let ask = ProveOptions { bound: 0.2, ..proof_request(1, &["pod-delete"], &[]) };
     let short = prove_with_search_mode(&plan, &ask, SearchOptions::default());
     let whole = prove_with_search_mode(
@@ -513,9 +505,8 @@ fn run_stops_early_if_the_fault_cannot_affect_the_upgrade() {
 #[test]
 fn a_run_continues_after_a_kube_proxy_restart_only_if_clients_use_its_node() {
     let events = |clients: &str, kind: &str| {
-        let path = crate::common::path("book-ch18");
         let from = format!("app.web.traffic.new.from=\"{clients}\"");
-        let plan = rollproof::scenario::load(&path, &[from], None).expect("it loads");
+        let plan = common::load("book-ch18", &[&from]);
         run_proof(&plan, &ProveOptions { seeds: 1, ..proof_request(1, &[kind], &["completion"]) }).stages[1]
             .tally
             .events
@@ -570,11 +561,8 @@ fn counterexample_stays_unminimized_if_time_runs_out() {
     let stop = AtomicBool::new(false);
     let progress = |what: &str, _, _| _ = stop.fetch_or(what.contains("minimizing"), Ordering::Relaxed);
     let over = || stop.load(Ordering::Relaxed);
-    let late = prove(
-        &plan,
-        &ask,
-        &mut ExecOptions { jobs: 2, progress: &progress, stop: &stop, over: &over, journal: &mut NoJournal },
-    );
+    let late =
+        prove(&plan, &ask, &mut ExecOptions { progress: &progress, stop: &stop, over: &over, ..exec_options(2) });
     let shrunk = |proof: Proof| proof.counterexample.expect("it is refuted").shrunk;
     assert!(shrunk(late.expect("it answers")).is_empty() && !shrunk(run_proof(&plan, &ask)).is_empty());
 }

@@ -1,13 +1,10 @@
 //! Faults that recur at a rate, and `rollproof rare`, which estimates the probability of their combined effect.
 
-use std::process::Command;
-use std::sync::atomic::AtomicBool;
-
 use rollproof::prove::rare::{RareEvent, RareEventOptions, RareProbability, rare};
-use rollproof::prove::{ExecOptions, NoJournal};
 use rollproof::scenario::{self, Scenario};
 
-use crate::common::run;
+use crate::common::{TestDir, exec_options, parse, repository_root, run};
+use crate::harness::{output_of, rollproof, run_in};
 
 /// One hour without an upgrade, in which each etcd member crashes once per `mean_crash_interval` on average and stays
 /// down for `downtime`.
@@ -32,14 +29,12 @@ every = "{mean_crash_interval}"
 lasting = "{downtime}"
 "#
     );
-    scenario::parse("crashing", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"))
+    parse("crashing", &text, &[])
 }
 
 fn estimate_quorum_loss(plan: &Scenario, effort: u64, replicates: u64, jobs: usize) -> RareProbability {
     let ask = RareEventOptions { distance: RareEvent::EtcdQuorum, effort, replicates, confidence: 0.999, bound: None };
-    let stop = AtomicBool::new(false);
-    let mut work = ExecOptions { jobs, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
-    rare(plan, &ask, &mut work).unwrap_or_else(|failed| panic!("{failed}"))
+    rare(plan, &ask, &mut exec_options(jobs)).unwrap_or_else(|failed| panic!("{failed}"))
 }
 
 /// Without repair, each of seven members is independently down at the end with probability 1 - exp(-1/50). The fourth
@@ -86,7 +81,7 @@ fn the_estimate_does_not_depend_on_the_number_of_threads() {
 fn recurring_fault_fires_at_its_rate_and_recovers_in_between() {
     let mut text = scenario::resolved(&etcd_crash_scenario(1, "10m", "1m")).to_owned();
     text = text.replace("target = \"each\"", "target = \"master-1\"");
-    let plan = scenario::parse("crashing", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
+    let plan = parse("crashing", &text, &[]);
     let breaks: u64 = (1..=200).map(|seed| run(&plan, seed).etcd.expect("it is shown").quorum_breaks).sum();
     // This renewal process has an expected count of 1,091 over 200 hours, with a standard deviation of about 30.
     assert!(breaks.abs_diff(1_091) < 130, "{breaks}");
@@ -97,7 +92,7 @@ fn a_timed_fault_that_targets_each_member_stops_all_of_them_at_once() {
     let rated = etcd_crash_scenario(3, "20h", "10m");
     assert_eq!(rated.faults.len(), 3);
     let at_once = scenario::resolved(&rated).replace("every = \"20h\"", "at = \"10m\"");
-    let plan = scenario::parse("at once", &at_once, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
+    let plan = parse("at once", &at_once, &[]);
     let etcd = run(&plan, 1).etcd.expect("it is shown");
     assert_eq!((etcd.quorum_breaks, etcd.min_margin), (1, -2));
 }
@@ -112,26 +107,19 @@ fn fault_keys_every_and_at_are_mutually_exclusive() {
 
 #[test]
 fn rare_exit_code_says_whether_the_probability_is_below_the_bound() {
-    let exit = |arguments: &[&str]| {
-        let ran = Command::new(env!("CARGO_BIN_EXE_rollproof")).args(["rare"]).args(arguments).output();
-        let ran = ran.unwrap_or_else(|error| panic!("{error}"));
-        (ran.status.code(), String::from_utf8_lossy(&ran.stdout).into_owned() + &String::from_utf8_lossy(&ran.stderr))
+    let dir = TestDir::new();
+    let scenario_file = dir.write("crashing.toml", scenario::resolved(&etcd_crash_scenario(1, "1h", "1m")));
+    let with = |more: &[&str]| {
+        output_of(rollproof(&["rare", "--effort", "50", "--replicates", "8"]).arg(&scenario_file).args(more))
     };
-    let directory = tempfile::tempdir().unwrap_or_else(|error| panic!("{error}"));
-    let path = directory.path().join("crashing.toml");
-    let text = scenario::resolved(&etcd_crash_scenario(1, "1h", "1m")).to_owned();
-    std::fs::write(&path, text).unwrap_or_else(|error| panic!("{error}"));
-    let path = path.to_string_lossy().into_owned();
-    let small = ["--effort", "50", "--replicates", "8"];
-    let with = |more: &[&str]| exit(&[&[path.as_str()], &small[..], more].concat());
     // The exact probability is 1 - exp(-1) = 0.63.
-    assert_eq!(with(&[]).0, Some(0));
-    assert_eq!(with(&["--bound", "0.99"]).0, Some(0));
-    assert_eq!(with(&["--bound", "0.1"]).0, Some(1));
-    assert_eq!(with(&["--of", "ready:web"]).0, Some(2));
-    let (code, said) = exit(&["scenarios/book-ch18.toml"]);
-    assert_eq!(code, Some(2));
-    assert!(said.contains("no fault in this scenario sets `every`"), "{said}");
+    with(&[]).assert_code(0);
+    with(&["--bound", "0.99"]).assert_code(0);
+    with(&["--bound", "0.1"]).assert_code(1);
+    with(&["--of", "ready:web"]).assert_code(2);
+    run_in(repository_root(), &["rare", "scenarios/book-ch18.toml"])
+        .assert_code(2)
+        .assert_has("no fault in this scenario sets `every`");
 }
 
 /// Identical recurring faults must use separate random streams, or they would always fire together.
@@ -143,7 +131,7 @@ fn identical_recurring_faults_fire_independently() {
     let end = one[fault + 9..].find("\n[").map_or(one.len(), |end| fault + 9 + end);
     let two = format!("{}\n{}", one, &one[fault..end]);
     let breaks = |text: &str| {
-        let plan = scenario::parse("crashing", text, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
+        let plan = parse("crashing", text, &[]);
         (1..=20).map(|seed| run(&plan, seed).etcd.expect("it is shown").quorum_breaks).sum::<u64>()
     };
     let (one, two) = (breaks(&one), breaks(&two));

@@ -1,9 +1,6 @@
 //! Tests `--runbook` and `rollproof shell`.
 
 use std::fs;
-use std::io::Write;
-use std::path::Path;
-use std::process::{Output, Stdio};
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -11,28 +8,13 @@ use proptest::sample::select;
 use proptest::test_runner::RngSeed;
 use serde_json::Value as Json;
 
-use crate::common;
+use crate::common::{self, TestDir, parse, repository_root};
 
 const BOOK_CH18_RUNBOOK: &str = include_str!("../../scenarios/runbooks/book-ch18.sh");
 const KUBEADM_RUNBOOK: &str = include_str!("../../scenarios/runbooks/kubeadm.sh");
 
-fn rollproof_in(folder: &Path, arguments: &str, stdin: &str) -> Output {
-    let mut command = common::rollproof();
-    command.current_dir(folder).args(arguments.split(' '));
-    let piped = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut child = piped.spawn().expect("rollproof starts");
-    child.stdin.take().expect("stdin is piped").write_all(stdin.as_bytes()).expect("rollproof reads its input");
-    child.wait_with_output().expect("rollproof exits")
-}
-
-fn temp_dir_with_runbook(runbook: &str) -> tempfile::TempDir {
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    fs::write(folder.path().join("r.sh"), runbook).expect("the runbook is written");
-    folder
-}
-
-fn parse_stdout_json(output: &Output) -> Json {
-    serde_json::from_slice(&output.stdout).expect("stdout is JSON")
+fn temp_dir_with_runbook(runbook: &str) -> TestDir {
+    TestDir::with_files(&[("r.sh", runbook)])
 }
 
 fn without_lines_containing(text: &str, needle: &str) -> String {
@@ -76,9 +58,7 @@ fn common_mistakes_are_reported_at_their_line() {
 fn unsupported_lines_exit_2_and_nothing_is_executed() {
     let folder =
         temp_dir_with_runbook("rm r.sh\ncurl -o made file:///dev/null\necho a | tee made\necho $(touch made)\n");
-    let output = rollproof_in(folder.path(), "run book-ch18 --runbook r.sh", "");
-    let stderr = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(2), "{stderr}");
+    let stderr = folder.run("run book-ch18 --runbook r.sh").assert_code(2).stderr;
     assert!((1..=4).all(|line| stderr.contains(&format!("r.sh:{line}:"))), "{stderr}");
     assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
 }
@@ -88,33 +68,29 @@ fn a_saved_session_gives_the_same_figures_as_a_run() {
     let folder = temp_dir_with_runbook("");
     let typed = "kubectl drain workers-9\nkubectl cordon workers-2\nundo\nfault node-power-off workers-1 lasting=1m\n\
                  sleep 5m\nsave saved.sh\n";
-    let shell = rollproof_in(folder.path(), "shell book-ch18 --to 1.14.10 --seed 3", typed);
-    let run = parse_stdout_json(&rollproof_in(
-        folder.path(),
-        "run book-ch18 --to 1.14.10 --seed 3 --runbook saved.sh -o json",
-        "",
-    ));
+    let shell = folder.run_with_stdin("shell book-ch18 --to 1.14.10 --seed 3", typed);
+    let run = folder.run("run book-ch18 --to 1.14.10 --seed 3 --runbook saved.sh -o json").json();
     let exit_codes: Vec<&Json> =
         run["upgrade"]["commands"].as_array().unwrap().iter().map(|c| &c["exit_code"]).collect();
     assert_eq!(exit_codes, [1, 0, 0]);
     let lost = run["requests"]["lost"].as_u64().unwrap();
-    let stdout = String::from_utf8_lossy(&shell.stdout).replace(',', "");
+    let stdout = shell.stdout.replace(',', "");
     assert!(lost > 0 && stdout.contains(&format!("{lost} of {}", run["requests"]["sent"])), "{lost}: {stdout}");
 }
 
 #[test]
 fn a_saved_scenario_does_not_need_the_runbook_file() {
     let scenario = common::load("book-ch18", &[]).with_runbook("r.sh", KUBEADM_RUNBOOK).unwrap();
-    let saved = rollproof::scenario::parse("saved.toml", &rollproof::scenario::document(&scenario), &[], None).unwrap();
+    let saved = parse("saved.toml", &rollproof::scenario::document(&scenario), &[]);
     assert_eq!(common::run(&saved, 2).upgrade.commands, common::run(&scenario, 2).upgrade.commands);
 }
 
 #[test]
 fn a_runbook_works_on_manifests() {
     let folder = temp_dir_with_runbook("kubectl get pods -A\n");
-    let shop = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/shop/web.yaml");
-    fs::copy(shop, folder.path().join("web.yaml")).unwrap();
-    let run = parse_stdout_json(&rollproof_in(folder.path(), "run web.yaml --runbook r.sh -o json", ""));
+    let shop = repository_root().join("scenarios/shop/web.yaml");
+    fs::copy(shop, folder.join("web.yaml")).unwrap();
+    let run = folder.run("run web.yaml --runbook r.sh -o json").json();
     assert!(run["upgrade"]["commands"][0]["output"].as_str().unwrap().contains("web-0"), "{run}");
 }
 
@@ -146,7 +122,6 @@ proptest! {
     fn any_order_of_commands_is_simulated(commands in vec(select(&SAMPLE_RUNBOOK_COMMANDS[..]), 1..7)) {
         let text: String = commands.iter().flat_map(|command| [command, " || true\n"]).collect();
         let outcome = common::run(&common::load("book-ch18", &[]).with_runbook("r.sh", &text).unwrap(), 1);
-        common::assert_conserved(&outcome);
         prop_assert!(outcome.upgrade.commands.is_sorted_by_key(|command| command.line));
     }
 
@@ -170,9 +145,9 @@ fn runbook_that_skips_unsimulated_commands_or_the_control_plane_does_not_pass() 
     ] {
         let folder = temp_dir_with_runbook(runbook);
         let arguments = format!("run book-ch18 --to {version} --runbook r.sh --no-out -o json");
-        let output = rollproof_in(folder.path(), &arguments, "");
-        let upgrade = &parse_stdout_json(&output)["upgrade"];
-        assert_eq!(output.status.code(), Some(1), "{runbook}");
+        let output = folder.run(&arguments);
+        let upgrade = &output.json()["upgrade"];
+        assert_eq!(output.code, Some(1), "{runbook}");
         assert!(upgrade["blocker"].as_str().unwrap().contains(blocker), "{}", upgrade["blocker"]);
     }
 }

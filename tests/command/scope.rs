@@ -6,7 +6,8 @@ use rollproof::scenario;
 use rollproof::sim::outcome::Verdict;
 use serde_json::{Value as Json, json};
 
-use crate::common;
+use crate::common::{TestDir, parse};
+use crate::harness::{CommandOutput, output_of};
 
 /// A scenario that holds: two replicas on two nodes, with a PodDisruptionBudget.
 const PASSING_SCENARIO_TOML: &str = r#"
@@ -72,55 +73,29 @@ fn pdb_manifest(name: &str) -> String {
 
 /// A temporary directory with one input file.
 struct InputDir {
-    dir: tempfile::TempDir,
+    dir: TestDir,
     file: &'static str,
 }
 
-/// The exit code and the output of a command. `normalized_output` is stdout and stderr, with single spaces between
-/// words.
-struct CommandOutput {
-    code: i32,
-    stdout: String,
-    normalized_output: String,
-}
-
-impl CommandOutput {
-    fn json(&self) -> Json {
-        serde_json::from_str(&self.stdout).expect("valid JSON")
-    }
-
-    /// Returns the entries with this id from the JSON output's list of values that the import assumed.
-    fn assumptions(&self, id: &str) -> Vec<Json> {
-        let all = self.json()["assumptions"].as_array().expect("an array").clone();
-        all.into_iter().filter(|assumption| assumption["id"] == id).collect()
-    }
+/// Returns the entries with this id from the JSON output's list of values that the import assumed.
+fn assumptions(output: &CommandOutput, id: &str) -> Vec<Json> {
+    let all = output.json()["assumptions"].as_array().expect("an array").clone();
+    all.into_iter().filter(|assumption| assumption["id"] == id).collect()
 }
 
 impl InputDir {
     fn new(file: &'static str, text: &str) -> InputDir {
-        let home = tempfile::tempdir().expect("a temporary directory");
-        std::fs::write(home.path().join(file), text).expect("the file is written");
-        InputDir { dir: home, file }
+        InputDir { dir: TestDir::with_files(&[(file, text)]), file }
     }
 
     /// Runs `command` on the input file, with more `options`.
     fn run(&self, command: &[&str], options: &[&str]) -> CommandOutput {
-        self.execute(&[&command[..1], &[self.file], &command[1..], options].concat(), &[])
-    }
-
-    fn execute(&self, arguments: &[&str], variables: &[(&str, &str)]) -> CommandOutput {
-        let mut command = common::rollproof();
-        command.args(arguments).envs(variables.iter().copied()).current_dir(self.dir.path());
-        let output = command.output().expect("the command starts");
-        let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
-        let all = format!("{stdout} {}", String::from_utf8_lossy(&output.stderr));
-        let text = all.split_whitespace().collect::<Vec<_>>().join(" ");
-        CommandOutput { code: output.status.code().expect("an exit code"), stdout, normalized_output: text }
+        self.dir.run_args(&[&command[..1], &[self.file], &command[1..], options].concat())
     }
 
     /// A file of the only result in the directory `output_dir`.
     fn result_file_path(&self, output_dir: &str, file: &str) -> PathBuf {
-        let results = self.dir.path().join(output_dir).join("plan").read_dir().expect("a result was written");
+        let results = self.dir.join(output_dir).join("plan").read_dir().expect("a result was written");
         results.flatten().map(|entry| entry.path().join(file)).find(|path| path.exists()).expect("the file exists")
     }
 }
@@ -130,13 +105,12 @@ fn unsimulated_input_makes_every_command_undecided_until_it_is_accepted() {
     let input = InputDir::new("plan.toml", &format!("{PASSING_SCENARIO_TOML}{UNSIMULATED_INPUT_TOML}"));
     for command in QUICK_MULTI_SEED_COMMANDS.into_iter().chain([&["run"][..]]) {
         let ran = input.run(command, &[]);
-        assert_eq!(ran.code, 3, "{}", ran.normalized_output);
-        assert!(ran.stdout.starts_with("? UNDECIDED"), "{}", ran.normalized_output);
-        for part in ["overlay/kustomization.yaml:1: the overlay was", "render it first", "--accept unrendered"] {
-            assert!(ran.normalized_output.contains(part), "{part}: {}", ran.normalized_output);
-        }
-        let accepted = input.run(command, &["--accept", "unrendered", "-o", "json"]);
-        assert_eq!(accepted.code, 0, "{}", accepted.normalized_output);
+        assert!(ran.stdout.starts_with("? UNDECIDED"), "{}", ran.text());
+        ran.assert_code(3)
+            .assert_says("overlay/kustomization.yaml:1: the overlay was")
+            .assert_says("render it first")
+            .assert_says("--accept unrendered");
+        let accepted = input.run(command, &["--accept", "unrendered", "-o", "json"]).assert_code(0);
         assert_eq!(accepted.json()["gaps"][0]["accepted"], true);
         assert_eq!(accepted.json()["assumptions"], json!([]));
     }
@@ -149,25 +123,20 @@ fn unsimulated_input_is_accepted_by_flag_variable_or_key_but_not_by_a_wrong_id()
         "plan.toml",
         &format!("accept = [\"terraform\"]{PASSING_SCENARIO_TOML}{UNSIMULATED_INPUT_TOML}{other}"),
     );
-    assert_eq!(input.run(&["run"], &[]).code, 3);
-    let ran = input.execute(&["run", "plan.toml"], &[("ROLLPROOF_ACCEPT", "unrendered")]);
-    assert!(
-        ran.code == 0 && ran.normalized_output.contains("rollproof run plan.toml --accept unrendered"),
-        "{}",
-        ran.normalized_output
-    );
+    input.run(&["run"], &[]).assert_code(3);
+    let ran = output_of(input.dir.command("run plan.toml").env("ROLLPROOF_ACCEPT", "unrendered"));
+    ran.assert_code(0).assert_says("rollproof run plan.toml --accept unrendered");
     let ran = input.run(&["run"], &["--accept", "unrendred"]);
-    assert!(ran.code == 2 && ran.normalized_output.contains("did you mean `unrendered`?"), "{}", ran.normalized_output);
+    ran.assert_code(2).assert_says("did you mean `unrendered`?");
 }
 
 #[test]
 fn simulation_gaps_survive_the_resolved_scenario_and_apply_in_the_library() {
-    let plan = scenario::parse("plan", &format!("{PASSING_SCENARIO_TOML}{UNSIMULATED_INPUT_TOML}"), &[], None)
-        .expect("a valid scenario");
+    let plan = parse("plan", &format!("{PASSING_SCENARIO_TOML}{UNSIMULATED_INPUT_TOML}"), &[]);
     assert_eq!(plan.run(1).expect("it runs").verdict, Verdict::Undecided);
     let accepted = plan.accepting(&["unrendered".to_owned()]).expect("a known id");
     assert_eq!(accepted.run(1).expect("it runs").verdict, Verdict::Holds);
-    let again = scenario::parse("plan", scenario::resolved(&accepted), &[], None).expect("a valid scenario");
+    let again = parse("plan", scenario::resolved(&accepted), &[]);
     assert_eq!(again.gaps, accepted.gaps);
 }
 
@@ -176,22 +145,18 @@ fn unsimulated_input_hides_no_violation_and_is_not_hidden_by_a_baseline() {
     let input = InputDir::new("plan.toml", &format!("{PASSING_SCENARIO_TOML}{UNSIMULATED_INPUT_TOML}"));
     let blocked = ["--set", "app.web.pdb.min_available=2"];
     let ran = input.run(&["run"], &blocked);
-    assert!(
-        ran.code == 1 && ran.normalized_output.contains("1 gap (input that is not simulated) could hide more"),
-        "{}",
-        ran.normalized_output
-    );
+    ran.assert_code(1).assert_says("1 gap (input that is not simulated) could hide more");
     let prove = [QUICK_MULTI_SEED_COMMANDS[0], &blocked, &["--fail-fast", "--baseline", "baseline.json"]].concat();
-    assert_eq!(input.run(&prove, &["--update-baseline"]).code, 0);
-    assert_eq!(input.run(&prove, &[]).code, 3);
-    assert_eq!(input.run(&prove, &["--accept", "unrendered"]).code, 0);
+    input.run(&prove, &["--update-baseline"]).assert_code(0);
+    input.run(&prove, &[]).assert_code(3);
+    input.run(&prove, &["--accept", "unrendered"]).assert_code(0);
 }
 
 #[test]
 fn no_report_format_shows_a_pass_with_an_unaccepted_simulation_gap() {
     let input = InputDir::new("plan.toml", &format!("{PASSING_SCENARIO_TOML}{UNSIMULATED_INPUT_TOML}"));
     for command in [&["run"], QUICK_MULTI_SEED_COMMANDS[0]] {
-        assert_eq!(input.run(command, &["--write", "markdown,junit,sarif", "--out", command[0]]).code, 3);
+        input.run(command, &["--write", "markdown,junit,sarif", "--out", command[0]]).assert_code(3);
         let read = |file| std::fs::read_to_string(input.result_file_path(command[0], file)).expect("the report exists");
         assert!(read("summary.md").contains("undecided") && read("summary.md").contains("--accept unrendered"));
         assert!(!read("junit.xml").contains("failures=\"0\" errors=\"0\""), "{}", read("junit.xml"));
@@ -210,15 +175,10 @@ fn certificates_and_shards_record_unsimulated_input_and_its_acceptance() {
                 &[options, &["--shard", shard, "--out", &format!("shards-{verdict}")]].concat(),
             );
         }
-        assert_eq!(input.execute(&["merge", &format!("shards-{verdict}"), "--out", verdict], &[]).code, code);
+        input.dir.run_args(&["merge", &format!("shards-{verdict}"), "--out", verdict]).assert_code(code);
         let certificate = input.result_file_path(verdict, "certificate.json");
-        let verified = input.execute(&["verify", &certificate.to_string_lossy(), "-o", "json"], &[]);
-        assert_eq!(
-            (verified.code, &verified.json()["verdict"]),
-            (0, &json!(verdict)),
-            "{}",
-            verified.normalized_output
-        );
+        let verified = input.dir.run_args(&["verify", &certificate.to_string_lossy(), "-o", "json"]).assert_code(0);
+        assert_eq!(verified.json()["verdict"], json!(verdict));
     }
 }
 
@@ -230,47 +190,38 @@ fn an_assumption_that_would_flip_the_verdict_names_its_workload_and_option() {
         &[workload_manifests("bare", ""), workload_manifests("safe", ""), pdb_manifest("safe")].concat(),
     );
     let no_pauses = ["--set", "strategy.scale_in_delay=0s", "--set", "strategy.post_drain_wait=0s"];
-    let ran = input.run(&["run"], &[&no_pauses[..], &["--no-out", "-o", "json"]].concat());
-    assert_eq!(ran.code, 0, "{}", ran.normalized_output);
-    let start_up = &ran.assumptions("start-up")[0];
+    let ran = input.run(&["run"], &[&no_pauses[..], &["--no-out", "-o", "json"]].concat()).assert_code(0);
+    let start_up = &assumptions(&ran, "start-up")[0];
     assert_eq!((&start_up["of"], &start_up["flips_verdict"]), (&json!(["bare", "safe"]), &json!(true)));
     assert_eq!(start_up["affected"], json!(["bare"]));
     assert_eq!(start_up["option"], "--set app.bare.start_up=TIME");
-    assert_eq!(ran.assumptions("request-rate")[0]["flips_verdict"], false);
+    assert_eq!(assumptions(&ran, "request-rate")[0]["flips_verdict"], false);
 }
 
 #[test]
 fn start_up_times_that_the_liveness_probe_would_kill_are_not_tried_as_assumptions() {
     let live = workload_manifests("web", "livenessProbe: {tcpSocket: {port: 80}, periodSeconds: 5}");
     let ran = InputDir::new("app.yaml", &(live + &pdb_manifest("web"))).run(&["run"], &["--no-out", "-o", "json"]);
-    assert_eq!(ran.assumptions("start-up")[0]["flips_verdict"], false, "{}", ran.normalized_output);
+    assert_eq!(assumptions(&ran, "start-up")[0]["flips_verdict"], false, "{}", ran.text());
 }
 
 #[test]
 fn strict_fails_on_an_assumption_until_its_value_is_set() {
     let input = InputDir::new("app.yaml", &(workload_manifests("web", "") + &pdb_manifest("web")));
-    let ran = input.run(&["run"], &["--no-out", "--strict"]);
-    assert_eq!(ran.code, 3, "{}", ran.normalized_output);
+    let ran = input.run(&["run"], &["--no-out", "--strict"]).assert_code(3);
     let assumed = "ASSUMED Clients of workload `web` open a new connection for each request";
-    assert!(ran.normalized_output.contains(assumed), "{}", ran.normalized_output);
-    assert!(ran.normalized_output.contains("assumed: strategy eks-managed"), "{}", ran.normalized_output);
+    ran.assert_says(assumed).assert_says("assumed: strategy eks-managed");
     // Setting a key explicitly ends its assumption, even if the value equals the assumed one.
     let known = ["--set", "app.web.traffic.users.connections=new", "--strategy", "eks-managed"];
-    let ran = input.run(&["run", "--no-out", "--strict", "-o", "json"], &known);
-    assert_eq!(ran.code, 0, "{}", ran.normalized_output);
-    assert!(
-        ran.assumptions("keep-alive").is_empty() && ran.assumptions("strategy").is_empty(),
-        "{}",
-        ran.normalized_output
-    );
+    let ran = input.run(&["run", "--no-out", "--strict", "-o", "json"], &known).assert_code(0);
+    assert!(assumptions(&ran, "keep-alive").is_empty() && assumptions(&ran, "strategy").is_empty(), "{}", ran.text());
 }
 
 #[test]
 fn an_imported_value_is_no_longer_listed_as_assumed_once_it_is_edited() {
     let imported = InputDir::new("app.yaml", &workload_manifests("web", "")).run(&["import"], &[]).stdout;
     let edited = imported.replacen("on_sigterm = \"close-idle\"", "on_sigterm = \"drain\"", 1);
-    let resolved =
-        |text: &str| scenario::resolved(&scenario::parse("plan", text, &[], None).expect("valid")).to_owned();
+    let resolved = |text: &str| scenario::resolved(&parse("plan", text, &[])).to_owned();
     assert!(resolved(&imported).contains("\nsigterm = "));
     assert!(!resolved(&edited).contains("\nsigterm = "));
     // Writing out the defaults in a resolved scenario does not count as confirming the assumed values.
@@ -280,20 +231,15 @@ fn an_imported_value_is_no_longer_listed_as_assumed_once_it_is_edited() {
 #[test]
 fn a_violation_that_only_the_assumed_node_count_causes_is_an_assumption() {
     let one_node = PASSING_SCENARIO_TOML.replace("count = 2", "count = 1");
-    assert_eq!(InputDir::new("plan.toml", &one_node).run(&["run"], &[]).code, 1);
+    InputDir::new("plan.toml", &one_node).run(&["run"], &[]).assert_code(1);
     let input = InputDir::new("plan.toml", &(one_node + "assumed.node-count = [{ count = 1, of = [\"workers\"] }]"));
     for command in QUICK_MULTI_SEED_COMMANDS.into_iter().chain([&["run"][..]]) {
-        let ran = input.run(command, &["-o", "json"]);
-        assert_eq!(
-            (ran.code, &ran.assumptions("node-count")[0]["flips_verdict"]),
-            (0, &json!(true)),
-            "{}",
-            ran.normalized_output
-        );
-        assert_eq!(input.run(command, &["--strict"]).code, 3, "{command:?}");
+        let ran = input.run(command, &["-o", "json"]).assert_code(0);
+        assert_eq!(assumptions(&ran, "node-count")[0]["flips_verdict"], json!(true));
+        assert_eq!(input.run(command, &["--strict"]).code, Some(3), "{command:?}");
     }
-    assert_eq!(input.run(&["run"], &["--set", "node_pool.workers.count=1"]).code, 1, "the count is known");
-    assert_eq!(input.run(&["run"], &["--set", "app.web.pdb.min_available=2"]).code, 1, "no count helps");
+    assert_eq!(input.run(&["run"], &["--set", "node_pool.workers.count=1"]).code, Some(1), "the count is known");
+    assert_eq!(input.run(&["run"], &["--set", "app.web.pdb.min_available=2"]).code, Some(1), "no count helps");
 }
 
 #[test]
@@ -317,12 +263,10 @@ fn a_violation_that_only_the_assumed_load_balancer_causes_is_an_assumption() {
     let input = InputDir::new("plan.toml", plan);
     let ran = input.run(&["run"], &[]);
     let assumed = "ASSUMED The load balancer of workload `web` has connection";
-    assert!(ran.code == 0 && ran.normalized_output.contains(assumed), "{}", ran.normalized_output);
-    let explained =
-        input.execute(&["explain", &input.result_file_path("output", "result.json").to_string_lossy()], &[]);
-    assert_eq!(explained.code, 0, "{}", explained.normalized_output);
-    assert_eq!(input.run(&["run"], &["--set", "app.web.load_balancer=elb-classic"]).code, 1, "it is known");
-    assert_eq!(input.run(&["run"], &["--set", "app.web.pre_stop=0s"]).code, 1, "the workload is to blame");
+    ran.assert_code(0).assert_says(assumed);
+    input.dir.run_args(&["explain", &input.result_file_path("output", "result.json").to_string_lossy()]).assert_code(0);
+    assert_eq!(input.run(&["run"], &["--set", "app.web.load_balancer=elb-classic"]).code, Some(1), "it is known");
+    assert_eq!(input.run(&["run"], &["--set", "app.web.pre_stop=0s"]).code, Some(1), "the workload is to blame");
 }
 
 #[test]
@@ -330,9 +274,9 @@ fn the_local_traffic_policy_behind_an_unknown_load_balancer_is_a_flagged_assumpt
     let local =
         workload_manifests("web", "").replace("ports: [", "type: LoadBalancer, externalTrafficPolicy: Local, ports: [");
     let input = InputDir::new("web.yaml", &(local.replace("seconds: 10", "seconds: 2") + &pdb_manifest("web")));
-    let ran = input.run(&["run"], &["--strategy", "kubeadm", "-o", "json"]);
-    let assumption = &ran.assumptions("load-balancer")[0];
-    assert_eq!((ran.code, &assumption["flips_verdict"]), (0, &json!(true)), "{}", ran.normalized_output);
+    let ran = input.run(&["run"], &["--strategy", "kubeadm", "-o", "json"]).assert_code(0);
+    let assumption = &assumptions(&ran, "load-balancer")[0];
+    assert_eq!(assumption["flips_verdict"], json!(true));
     assert!(assumption["consequence"].as_str().unwrap().contains("externalTrafficPolicy: Local"), "{assumption}");
 }
 
@@ -341,14 +285,15 @@ fn every_command_notes_the_lack_of_traffic_and_lists_preexisting_problems() {
     let nodes = "count = 3, nodes = [{ name = \"a\" }, { name = \"b\" }, { name = \"c\", cordoned = true }]";
     let input = InputDir::new("plan.toml", &PASSING_SCENARIO_TOML.replace("count = 2", nodes));
     for command in QUICK_MULTI_SEED_COMMANDS.into_iter().chain([&["run"][..]]) {
-        let text = input.run(command, &[]).normalized_output;
-        assert!(text.contains("no requests are judged"), "{text}");
-        assert!(text.contains("before the upgrade: node c is cordoned"), "{text}");
+        input
+            .run(command, &[])
+            .assert_says("no requests are judged")
+            .assert_says("before the upgrade: node c is cordoned");
     }
 }
 
 #[test]
 fn pdb_that_selects_no_pods_is_reported() {
     let ran = InputDir::new("app.yaml", &(workload_manifests("web", "") + &pdb_manifest("wbe"))).run(&["check"], &[]);
-    assert!(ran.normalized_output.contains("wbe selects no pods"), "{}", ran.normalized_output);
+    ran.assert_says("wbe selects no pods");
 }

@@ -1,10 +1,9 @@
 //! `--shard` and `merge`: merged shards give the same bytes as a single process, or a clear error.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::process::Output;
 
-use crate::common;
+use crate::common::TestDir;
+use crate::harness::read_tree;
 
 /// A scenario without a `name` key, so it is named after its file.
 const UNNAMED_SCENARIO_TOML: &str = r#"schema = 1
@@ -22,48 +21,23 @@ const COMPARE_COMMAND: &str = "compare plan.toml --set cluster.control_plane.zon
 const PROVE_COMMAND: &str = "prove plan.toml --laws etcd-quorum --faults 0 --bound 0.1 --seeds 50";
 
 /// A temporary directory that contains `plan.toml`.
-fn temp_workspace() -> tempfile::TempDir {
-    let home = tempfile::tempdir().expect("there is room");
-    std::fs::write(home.path().join("plan.toml"), UNNAMED_SCENARIO_TOML).expect("there is room");
-    home
-}
-
-fn run_in(working_dir: &Path, command_line: &str) -> Output {
-    common::rollproof().args(command_line.split_whitespace()).current_dir(working_dir).output().expect("it starts")
+fn temp_workspace() -> TestDir {
+    TestDir::with_files(&[("plan.toml", UNNAMED_SCENARIO_TOML)])
 }
 
 /// Asserts that the command exits 2 with a help line, and returns its stderr.
-fn expect_rejected(working_dir: &Path, command_line: &str) -> String {
-    let ended = run_in(working_dir, command_line);
-    let said = String::from_utf8_lossy(&ended.stderr).into_owned();
-    assert_eq!((ended.status.code(), ended.stdout.len()), (Some(2), 0), "{command_line}: {said}");
-    assert!(said.contains("  help: "), "{said}");
-    said
+fn expect_rejected(working_dir: &TestDir, command_line: &str) -> String {
+    let ended = working_dir.run(command_line).assert_error(2, "  help: ");
+    assert_eq!(ended.stdout, "", "{command_line}");
+    ended.stderr
 }
 
-fn expect_success(working_dir: &Path, command_line: &str) -> String {
-    let ended = run_in(working_dir, command_line);
-    let said = String::from_utf8_lossy(&ended.stderr).into_owned();
-    assert_eq!(ended.status.code(), Some(0), "{command_line}: {said}");
-    said
-}
-
-/// The contents of all files under a folder, by relative path.
-fn read_tree(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
-    let mut found = BTreeMap::new();
-    for entry in std::fs::read_dir(folder).expect("it is there").flatten() {
-        let (path, name) = (entry.path(), PathBuf::from(entry.file_name()));
-        if path.is_dir() {
-            found.extend(read_tree(&path).into_iter().map(|(inside, bytes)| (name.join(inside), bytes)));
-        } else {
-            found.insert(name, std::fs::read(&path).expect("it can be read"));
-        }
-    }
-    found
+fn expect_success(working_dir: &TestDir, command_line: &str) -> String {
+    working_dir.run(command_line).assert_code(0).stderr
 }
 
 /// The output folder of the shard with this number.
-fn shard_folder(home: &Path, out: &str, number: u32) -> PathBuf {
+fn shard_folder(home: &TestDir, out: &str, number: u32) -> PathBuf {
     let inside = std::fs::read_dir(home.join(out).join("plan")).expect("it is there").flatten();
     let named = |path: &PathBuf| path.to_string_lossy().contains(&format!("-part-{number}-of-"));
     inside.map(|entry| entry.path()).find(named).expect("the part is there")
@@ -72,8 +46,7 @@ fn shard_folder(home: &Path, out: &str, number: u32) -> PathBuf {
 /// Asserts that three merged shards equal an unsharded run. The second shard is created with the command that `merge`
 /// suggests when it is missing.
 fn assert_merge_equals_unsharded(command_line: &str) {
-    let home = temp_workspace();
-    let home = home.path();
+    let home = &temp_workspace();
     for number in [1, 3] {
         expect_success(home, &format!("{command_line} --shard {number}/3 --out parts"));
     }
@@ -83,12 +56,12 @@ fn assert_merge_equals_unsharded(command_line: &str) {
     expect_success(home, &command.replace("\\\n", "").replace('`', ""));
     // `merge` must need only the shards, not the scenario file.
     std::fs::rename(home.join("plan.toml"), home.join("gone")).expect("it can be moved");
-    let joined = run_in(home, "merge parts --out joined");
+    let joined = home.run("merge parts --out joined");
     std::fs::rename(home.join("gone"), home.join("plan.toml")).expect("it can be moved");
-    let whole = run_in(home, &format!("{command_line} --out whole"));
-    assert_eq!((joined.status.code(), joined.stdout.len()), (whole.status.code(), whole.stdout.len()));
+    let whole = home.run(&format!("{command_line} --out whole"));
+    assert_eq!((joined.code, joined.stdout.len()), (whole.code, whole.stdout.len()));
     let paths = |bytes: &[u8], out: &str| String::from_utf8_lossy(bytes).replace(out, "OUT");
-    assert_eq!(paths(&joined.stdout, "joined"), paths(&whole.stdout, "whole"));
+    assert_eq!(paths(joined.stdout.as_bytes(), "joined"), paths(whole.stdout.as_bytes(), "whole"));
     let [joined, whole] = ["joined", "whole"].map(|out| read_tree(&home.join(out)));
     assert_eq!(joined.keys().collect::<Vec<_>>(), whole.keys().collect::<Vec<_>>());
     assert!(whole.len() > 4);
@@ -109,8 +82,7 @@ fn merged_proof_shards_of_an_unnamed_scenario_equal_an_unsharded_run() {
 
 #[test]
 fn killed_shard_counts_as_missing_and_resumes() {
-    let home = temp_workspace();
-    let home = home.path();
+    let home = &temp_workspace();
     let words = format!("{COMPARE_COMMAND} --shard 1/1 --out parts");
     expect_success(home, &words);
     let folder = shard_folder(home, "parts", 1);
@@ -127,8 +99,7 @@ fn killed_shard_counts_as_missing_and_resumes() {
 
 #[test]
 fn mismatched_shards_are_rejected_with_their_paths_and_the_difference() {
-    let home = temp_workspace();
-    let home = home.path();
+    let home = &temp_workspace();
     expect_success(home, &format!("{COMPARE_COMMAND} --shard 1/2 --out one"));
     expect_success(home, &format!("{COMPARE_COMMAND} --confidence 0.9 --shard 2/2 --out confidence"));
     expect_success(home, &format!("{COMPARE_COMMAND} --shard 2/3 --out thirds"));
@@ -150,8 +121,7 @@ fn mismatched_shards_are_rejected_with_their_paths_and_the_difference() {
 
 #[test]
 fn shards_of_a_newer_model_are_refused_although_they_agree_with_one_another() {
-    let home = temp_workspace();
-    let home = home.path();
+    let home = &temp_workspace();
     for (words, of) in [(COMPARE_COMMAND, "comparison"), (PROVE_COMMAND, "proof")] {
         for number in [1, 2] {
             expect_success(home, &format!("{words} --shard {number}/2 --out {of}"));
@@ -174,8 +144,7 @@ fn shards_of_a_newer_model_are_refused_although_they_agree_with_one_another() {
 
 #[test]
 fn merge_names_a_damaged_shard_file() {
-    let home = temp_workspace();
-    let home = home.path();
+    let home = &temp_workspace();
     expect_success(home, &format!("{COMPARE_COMMAND} --shard 1/1 --out parts"));
     let folder = shard_folder(home, "parts", 1);
     let note = std::fs::read_to_string(folder.join("part.json")).expect("it is there");

@@ -1,10 +1,10 @@
 //! Tests which SIGTERM behaviour the import assumes for a container, and how each behaviour affects requests.
 
 use rollproof::import::{InputFiles, Options, import};
-use rollproof::scenario::{self, Scenario};
+use rollproof::scenario::Scenario;
 use rollproof::world::spec::OnSigterm::{self, CloseIdle, Drain, Exit, Ignore};
 
-use crate::common;
+use crate::common::{self, parse};
 
 /// The SIGTERM behaviour that the import assumes for a pod spec with these fields, behind a Service.
 fn assumed_sigterm_behaviour(pod: &str) -> OnSigterm {
@@ -17,7 +17,7 @@ fn assumed_sigterm_behaviour(pod: &str) -> OnSigterm {
     );
     let files = InputFiles::of_text("web.yaml", &text).unwrap_or_else(|error| panic!("{error}\n{text}"));
     let imported = import(&files, &Options::default()).expect("it is imported");
-    let plan = scenario::parse("web", &imported.scenario, &[], None).expect("a valid scenario");
+    let plan = parse("web", &imported.scenario, &[]);
     plan.spec.apps.iter().next().expect("one workload").on_sigterm
 }
 
@@ -67,7 +67,7 @@ fn upgrade_scenario(workload_toml: &str) -> Scenario {
          [app.web]\nreplicas = 3\npdb.max_unavailable = 1\nreadiness.period = \"2s\"\n\
          traffic.users.from = \"pool:clients\"\ntraffic.users.rps = 20\n{workload_toml}"
     );
-    scenario::parse("upgrade", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"))
+    parse("upgrade", &text, &[])
 }
 
 fn time_at_risk(plan: &Scenario, seed: u64) -> f64 {

@@ -1,35 +1,104 @@
-//! Helpers shared by the integration tests, for loading shipped scenarios and running them.
+//! Helpers shared by the integration tests, for loading scenarios and running them.
 
-#![allow(dead_code, reason = "each test file uses its part")]
+#![allow(dead_code, reason = "each test program uses its part")]
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
 
-use rollproof::scenario::{self, Scenario};
+use rollproof::import::{Imported, InputFiles, Options, import};
+use rollproof::observe::trace::Trace;
+use rollproof::prove::{ExecOptions, NoJournal};
+use rollproof::scenario::{self, Scenario, ScenarioError};
 use rollproof::sim::{self, FinishedRun, Outcome, RunOptions};
+use rollproof::world::fact::Fact;
 
-/// A command for the `rollproof` binary that ignores the `ROLLPROOF_*` and colour variables of the test environment.
-#[cfg(feature = "cli")]
-pub fn rollproof() -> std::process::Command {
-    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_rollproof"));
-    for (name, _) in std::env::vars_os().filter(|(name, _)| name.as_encoded_bytes().starts_with(b"ROLLPROOF_")) {
-        command.env_remove(name);
-    }
-    command.env_remove("NO_COLOR").env_remove("CLICOLOR_FORCE");
-    command
+pub fn repository_root() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+}
+
+/// Returns the paths of all files in `dir` and its subdirectories.
+pub fn files_under(dir: &Path) -> Vec<PathBuf> {
+    let paths = std::fs::read_dir(dir).expect("the directory exists").map(|entry| entry.expect("an entry").path());
+    paths.flat_map(|path| if path.is_dir() { files_under(&path) } else { vec![path] }).collect()
 }
 
 /// Returns the path of one of the example scenarios in `scenarios/`.
 pub fn path(name: &str) -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("scenarios").join(format!("{name}.toml"))
+    repository_root().join("scenarios").join(format!("{name}.toml"))
 }
 
-/// Loads a shipped scenario with overrides in the syntax of `--set`.
+/// Returns the sorted names of all scenario files under `scenarios/`, in the form that `load` takes.
+pub fn scenario_names_on_disk() -> Vec<String> {
+    let root = repository_root().join("scenarios");
+    let name_of =
+        |path: &PathBuf| Some(path.strip_prefix(&root).ok()?.to_str()?.strip_suffix(".toml")?.replace('\\', "/"));
+    let mut names: Vec<String> = files_under(&root).iter().filter_map(name_of).collect();
+    names.sort();
+    names
+}
+
+pub fn owned_strings(texts: &[&str]) -> Vec<String> {
+    texts.iter().map(|&text| text.to_owned()).collect()
+}
+
+/// Loads an example scenario from `scenarios/`, with overrides in the syntax of `--set`.
 pub fn load(name: &str, overrides: &[&str]) -> Scenario {
-    let overrides: Vec<String> = overrides.iter().map(|&text| text.to_owned()).collect();
-    match scenario::load(&path(name), &overrides, None) {
-        Ok(scenario) => scenario,
-        Err(refused) => panic!("{name} does not load:\n{refused}"),
-    }
+    try_load(name, overrides, None).unwrap_or_else(|refused| panic!("{name} does not load:\n{refused}"))
+}
+
+/// Loads an example scenario from `scenarios/`, and replaces its upgrade strategy as `--strategy` does.
+pub fn load_with_strategy(name: &str, strategy: &str, overrides: &[&str]) -> Scenario {
+    try_load(name, overrides, Some(strategy))
+        .unwrap_or_else(|refused| panic!("{name} under {strategy} does not load:\n{refused}"))
+}
+
+pub fn try_load(name: &str, overrides: &[&str], strategy: Option<&str>) -> Result<Scenario, ScenarioError> {
+    scenario::load(&path(name), &owned_strings(overrides), strategy)
+}
+
+/// Parses a scenario's TOML with overrides in the syntax of `--set`, and panics if it is invalid.
+pub fn parse(file_name: &str, text: &str, overrides: &[&str]) -> Scenario {
+    try_parse(file_name, text, overrides).unwrap_or_else(|refused| panic!("{refused}\n{text}"))
+}
+
+pub fn try_parse(file_name: &str, text: &str, overrides: &[&str]) -> Result<Scenario, ScenarioError> {
+    scenario::parse(file_name, text, &owned_strings(overrides), None)
+}
+
+/// The TOML of a node pool `clients` that only runs clients: it is not upgraded and is no load balancer target.
+pub fn client_pool_toml(nodes: u32) -> String {
+    format!(
+        "[[node_pool]]\nname = \"clients\"\ncount = {nodes}\nupgrade = false\nruns_apps = false\n\
+         in_load_balancer = false\n"
+    )
+}
+
+/// The TOML of a `[[fault]]` table of this kind, followed by its other keys in `extra_toml`.
+pub fn fault_toml(kind: &str, extra_toml: &str) -> String {
+    format!("[[fault]]\nkind = \"{kind}\"\n{extra_toml}\n")
+}
+
+/// A Kubernetes manifest in YAML flow style. `other_fields` holds its top-level fields after `metadata`.
+pub fn flow_style_manifest(api_version: &str, kind: &str, metadata: &str, other_fields: &str) -> String {
+    format!("---\n{{apiVersion: {api_version}, kind: {kind}, metadata: {{{metadata}}}, {other_fields}}}\n")
+}
+
+/// Imports manifests as the file `all.yaml`, and panics if they are invalid.
+pub fn import_with_options(text: &str, options: &Options) -> Imported {
+    let files = InputFiles::of_text("all.yaml", text).unwrap_or_else(|error| panic!("{error}\n{text}"));
+    import(&files, options).unwrap_or_else(|error| panic!("{error}\n{text}"))
+}
+
+/// Imports manifests as the file `all.yaml` with the default options, and panics if they are invalid.
+pub fn import_yaml_text(text: &str) -> Imported {
+    import_with_options(text, &Options::default())
+}
+
+/// Options that run a proof or another search on `jobs` threads, with no time limit, progress output or saved state.
+pub fn exec_options<'a>(jobs: usize) -> ExecOptions<'a> {
+    static NEVER_STOP: AtomicBool = AtomicBool::new(false);
+    let journal = Box::leak(Box::new(NoJournal));
+    ExecOptions { jobs, progress: &|_, _, _| {}, stop: &NEVER_STOP, over: &|| false, journal }
 }
 
 /// Runs one seed without recording a trace.
@@ -37,12 +106,33 @@ pub fn run(scenario: &Scenario, seed: u64) -> Outcome {
     finished(scenario, seed, false).outcome
 }
 
-/// Runs one seed, and records a trace if `trace` is set.
+/// Runs one seed and returns its outcome and trace.
+pub fn run_traced(scenario: &Scenario, seed: u64) -> (Outcome, Trace) {
+    let run = finished(scenario, seed, true);
+    (run.outcome, run.trace.expect("a trace was requested"))
+}
+
+/// Runs one seed and returns its trace.
+pub fn trace_of(scenario: &Scenario, seed: u64) -> Trace {
+    run_traced(scenario, seed).1
+}
+
+/// Runs one seed, with a trace if `trace` is set, and asserts that every request is accounted for.
 pub fn finished(scenario: &Scenario, seed: u64, trace: bool) -> FinishedRun {
-    match sim::run(scenario, seed, RunOptions { trace, ..RunOptions::default() }) {
-        Ok(finished) => finished,
-        Err(error) => panic!("seed {seed}: {error}"),
-    }
+    let run = sim::run(scenario, seed, RunOptions { trace, ..RunOptions::default() })
+        .unwrap_or_else(|error| panic!("{}, seed {seed}: {error}", scenario.strategy.name()));
+    assert_conserved(&run.outcome);
+    run
+}
+
+/// Returns the times of the matching trace events, in seconds.
+pub fn event_times(trace: &Trace, matches_event: impl Fn(&Fact) -> bool) -> Vec<f64> {
+    trace.records.iter().filter(|record| matches_event(&record.fact)).map(|record| record.at.secs_f64()).collect()
+}
+
+#[track_caller]
+pub fn assert_contains(text: &str, part: &str) {
+    assert!(text.contains(part), "no {part:?} in:\n{text}");
 }
 
 /// Asserts that every sent request is accounted for, in total and for each workload and client group.
@@ -55,4 +145,43 @@ pub fn assert_conserved(outcome: &Outcome) {
         assert_eq!(part.sent, accounted, "{name}, seed {}", outcome.seed);
     }
     assert_eq!(all.sent, all.by_client.values().map(|part| part.sent).sum::<u64>());
+}
+
+/// A temporary directory outside the repository, which is deleted on drop.
+pub struct TestDir(tempfile::TempDir);
+
+impl TestDir {
+    pub fn new() -> TestDir {
+        TestDir(tempfile::tempdir().expect("a temporary directory can be created"))
+    }
+
+    /// Creates a directory with these files, given as pairs of relative path and contents.
+    pub fn with_files(files: &[(&str, &str)]) -> TestDir {
+        let dir = TestDir::new();
+        for (name, text) in files {
+            dir.write(name, text);
+        }
+        dir
+    }
+
+    pub fn path(&self) -> &Path {
+        self.0.path()
+    }
+
+    pub fn join(&self, name: impl AsRef<Path>) -> PathBuf {
+        self.path().join(name)
+    }
+
+    /// Writes a file, creating its parent directories, and returns its full path.
+    pub fn write(&self, name: impl AsRef<Path>, contents: impl AsRef<[u8]>) -> PathBuf {
+        let path = self.join(name);
+        std::fs::create_dir_all(path.parent().expect("a file has a parent")).expect("the directory can be created");
+        std::fs::write(&path, contents).expect("the file can be written");
+        path
+    }
+
+    #[track_caller]
+    pub fn read(&self, name: impl AsRef<Path>) -> String {
+        std::fs::read_to_string(self.join(name)).expect("the file can be read")
+    }
 }

@@ -3,12 +3,11 @@
 use std::sync::Arc;
 
 use rollproof::prove::advise::{Advice, AdviseOptions, advise};
-use rollproof::prove::{ExecOptions, NoJournal, ProveOptions, ask, prove};
+use rollproof::prove::{ExecOptions, ProveOptions, ask, prove};
 use rollproof::scenario::{self, Scenario, shipped};
 use rollproof::sim::outcome::{UpgradeResult, Verdict};
 
-use crate::common;
-use crate::common::run;
+use crate::common::{self, exec_options, parse, run};
 
 /// A scenario with four workers, a client pool and a workload that loses no requests, followed by the TOML in
 /// `extra_toml`.
@@ -25,19 +24,13 @@ fn lossless_scenario(strategy: &str, extra_toml: &str) -> Scenario {
 }
 
 fn parse_with_overrides(text: &str, overrides: &[&str]) -> Scenario {
-    let overrides: Vec<String> = overrides.iter().map(|set| (*set).to_owned()).collect();
-    scenario::parse("shop.toml", text, &overrides, None).unwrap_or_else(|refused| panic!("{refused}\n{text}"))
-}
-
-fn with_search_context<T>(search: impl FnOnce(&mut ExecOptions<'_>) -> T) -> T {
-    let stop = std::sync::atomic::AtomicBool::new(false);
-    search(&mut ExecOptions { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal })
+    parse("shop.toml", text, overrides)
 }
 
 fn run_advise(plan: &Scenario, keep: &[&str]) -> Advice {
     let mut question = AdviseOptions::default();
     (question.seeds, question.keep) = (20, keep.iter().map(|path| (*path).to_owned()).collect());
-    with_search_context(|work| advise(plan, &question, work)).expect("it ends")
+    advise(plan, &question, &mut exec_options(2)).expect("it ends")
 }
 
 #[test]
@@ -48,7 +41,7 @@ fn idle_cluster_loses_no_requests() {
         let Ok(mut plan) = scenario::parse("rest.toml", shipped.text, &sets, Some("none")) else { continue };
         // Restore the original scenario's choice of a managed or self-hosted control plane, which depends on its
         // strategy.
-        let own = scenario::parse("own.toml", shipped.text, &[], None).expect("it ships");
+        let own = parse("own.toml", shipped.text, &[]);
         Arc::make_mut(&mut plan.spec).control_plane.managed = own.spec.control_plane.managed;
         // Skip scenarios with a rolling restart, since they are not idle.
         if plan.spec.apps.iter().any(|app| app.restart_at.is_some()) {
@@ -128,8 +121,7 @@ fn single_fault_request(kinds: &[&str]) -> ProveOptions {
 fn harm_that_a_fault_causes_without_an_upgrade_does_not_refute() {
     let plan = lossless_scenario("none", "[limits]\nhorizon = \"20m\"\n");
     let proof =
-        with_search_context(|work| prove(&plan, &single_fault_request(&["node-power-off", "pod-delete"]), work))
-            .expect("it ends");
+        prove(&plan, &single_fault_request(&["node-power-off", "pod-delete"]), &mut exec_options(2)).expect("it ends");
     assert_eq!(proof.verdict, Verdict::Holds, "{}", proof.finding);
     let day = proof.quiet_day.iter().find(|day| day.faults == "node-power-off").expect("it costs something");
     assert!((30.0..240.0).contains(&day.exposed_s) && !day.lasts, "{day:?}");
@@ -142,8 +134,7 @@ fn fault_that_does_more_harm_during_an_upgrade_refutes_and_stays_in_the_countere
         &scenario::document(&lossless_scenario("kops", "")).replace("count = 4", "count = 2"),
         &[],
     );
-    let proof =
-        with_search_context(|work| prove(&plan, &single_fault_request(&["node-power-off"]), work)).expect("it ends");
+    let proof = prove(&plan, &single_fault_request(&["node-power-off"]), &mut exec_options(2)).expect("it ends");
     assert_eq!(proof.verdict, Verdict::Refuted, "{}", proof.finding);
     let found = proof.counterexample.expect("a refutation has one");
     assert!(proof.finding.contains(&found.plans_own.message), "the headline speaks of this plan: {}", proof.finding);
@@ -182,16 +173,14 @@ fn a_cluster_that_is_never_healthy_gets_no_advice_and_no_verdict() {
         &scenario::document(&lossless_scenario("kops", "")),
         &["app.web.cpu=1900", "app.web.replicas=9"],
     );
-    let failed =
-        with_search_context(|work| advise(&plan, &AdviseOptions::default(), work)).expect_err("its pods find no room");
+    let failed = advise(&plan, &AdviseOptions::default(), &mut exec_options(2)).expect_err("its pods find no room");
     assert!(failed.to_string().contains("never became healthy"), "{failed}");
 }
 
 #[test]
 fn advise_honours_the_stop_flag() {
     let stop = std::sync::atomic::AtomicBool::new(true);
-    let mut work =
-        ExecOptions { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
+    let mut work = ExecOptions { stop: &stop, ..exec_options(1) };
     let ended = advise(&lossless_scenario("kops", ""), &AdviseOptions::default(), &mut work);
     assert!(matches!(ended, Err(rollproof::prove::SearchFailure::Stopped)), "{ended:?}");
 }
@@ -263,8 +252,7 @@ fn advise_suggests_a_key_for_an_unknown_path_in_the_keep_option() {
 fn proof_stops_sampling_after_a_refuting_batch() {
     let careless = scenario::document(&lossless_scenario("eks-managed", "")).replace("pre_stop = \"15s\"\n", "");
     let asked = ProveOptions { faults: 0, seeds: 100_000, bound: 0.05, ..single_fault_request(&[]) };
-    let proof =
-        with_search_context(|work| prove(&parse_with_overrides(&careless, &[]), &asked, work)).expect("it ends");
+    let proof = prove(&parse_with_overrides(&careless, &[]), &asked, &mut exec_options(2)).expect("it ends");
     let runs: u64 = proof.stages.iter().map(|stage| stage.tally.runs).sum();
     assert_eq!(proof.verdict, Verdict::Refuted);
     assert!(runs < 2_000, "{runs} runs, though the first ones refute");

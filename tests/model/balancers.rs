@@ -1,9 +1,8 @@
 //! Request loss behind a LoadBalancer Service when a node has no pod, is removed or stops responding.
 
-use rollproof::scenario;
 use rollproof::sim::Outcome;
 
-use crate::common::{assert_conserved, run};
+use crate::common::{parse, run};
 
 /// Runs two pods on four nodes behind a load balancer. `extra_toml` is further TOML, such as a fault.
 fn run_behind_balancer(balancer: &str, extra_toml: &str, seed: u64) -> Outcome {
@@ -28,10 +27,7 @@ traffic.users = {{ from = "outside", rps = 50 }}
 {extra_toml}
 "#
     );
-    let plan = scenario::parse("balancers", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
-    let outcome = run(&plan, seed);
-    assert_conserved(&outcome);
-    outcome
+    run(&parse("balancers", &text, &[]), seed)
 }
 
 #[test]
@@ -111,10 +107,7 @@ load_balancer = {{ {balancer} }}
 traffic.users = {{ from = "outside", connections = "stream", streams = 400 }}
 "#
     );
-    let plan = scenario::parse("cordoned", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
-    let outcome = run(&plan, 1);
-    assert_conserved(&outcome);
-    outcome.requests.lost
+    run(&parse("cordoned", &text, &[]), 1).requests.lost
 }
 
 // Sources: kubernetes legacy-cloud-providers/aws/aws.go: no connection draining unless annotated;
@@ -154,10 +147,7 @@ load_balancer = {{ {balancer} }}
 traffic.users = {{ from = "outside", rps = 50 }}
 "#
     );
-    let plan = scenario::parse("restarted", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
-    let outcome = run(&plan, 1);
-    assert_conserved(&outcome);
-    outcome.requests.longest_outage_s
+    run(&parse("restarted", &text, &[]), 1).requests.longest_outage_s
 }
 
 // Source: aws-load-balancer-controller docs/deploy/pod_readiness_gate.md: without the gate, a rollout outruns the load

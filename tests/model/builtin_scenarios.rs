@@ -1,30 +1,16 @@
 //! Tests of the built-in scenarios and the scenario JSON Schema.
 
-use std::path::PathBuf;
-
 use rollproof::base::{Span, Version};
 use rollproof::engine::Dist;
-use rollproof::scenario::{Scenario, ScenarioError, load, parse, resolved, schema, shipped};
+use rollproof::scenario::{parse, resolved, schema, shipped};
 use rollproof::world::spec::*;
 use serde_json::Value as Json;
 
+use crate::common::{self, scenario_names_on_disk, try_load};
 use crate::schema_checker::mismatch;
 
 fn scenario_names() -> impl Iterator<Item = &'static str> {
     shipped::ALL.iter().map(|one| one.name)
-}
-
-fn scenario_path(name: &str) -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("scenarios/{name}.toml"))
-}
-
-fn load_builtin(name: &str, overrides: &[&str], strategy: Option<&str>) -> Result<Scenario, ScenarioError> {
-    let overrides: Vec<String> = overrides.iter().map(|text| (*text).to_owned()).collect();
-    load(&scenario_path(name), &overrides, strategy)
-}
-
-fn load_builtin_or_panic(name: &str, overrides: &[&str]) -> Scenario {
-    load_builtin(name, overrides, None).unwrap_or_else(|refused| panic!("{name}: {refused}"))
 }
 
 /// Converts TOML to JSON, for validation against the schema.
@@ -34,25 +20,12 @@ fn toml_text_to_json(text: &str) -> Json {
 
 #[test]
 fn every_builtin_scenario_is_listed_and_loads_without_warnings() {
-    let mut found = Vec::new();
-    let root = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("scenarios");
-    let mut folders = vec![root.clone()];
-    while let Some(folder) = folders.pop() {
-        for path in std::fs::read_dir(folder).expect("the folder is there").flatten().map(|entry| entry.path()) {
-            if path.is_dir() {
-                folders.push(path);
-            } else if path.extension().is_some_and(|extension| extension == "toml") {
-                let name = path.strip_prefix(&root).expect("it is inside").with_extension("");
-                found.push(name.to_string_lossy().replace('\\', "/"));
-            }
-        }
-    }
-    found.sort();
+    let found = scenario_names_on_disk();
     let mut listed: Vec<&str> = scenario_names().collect();
     listed.sort_unstable();
     assert_eq!(found, listed, "the list in src/scenario/shipped.rs lacks a file of scenarios/");
     for name in scenario_names() {
-        let scenario = load_builtin_or_panic(name, &[]);
+        let scenario = common::load(name, &[]);
         // A scenario with a deliberate misconfiguration may already get a warning when it is loaded.
         let planted = name.starts_with("flaws/") && !name.ends_with("-repaired");
         assert!(planted || scenario.warnings.is_empty(), "{name}: {}", scenario.warnings);
@@ -81,7 +54,7 @@ fn builtin_scenario_is_found_by_path_or_unique_short_name() {
 #[test]
 fn builtin_scenarios_start_with_a_comment_giving_question_expectation_and_sources() {
     for name in scenario_names() {
-        let text = std::fs::read_to_string(scenario_path(name)).expect("it is there");
+        let text = std::fs::read_to_string(common::path(name)).expect("it is there");
         let comment: Vec<&str> = text.lines().take_while(|line| line.starts_with('#')).collect();
         for part in ["# AdviseOptions: ", "# Expected: ", "# Sources:"] {
             assert!(comment.iter().any(|line| line.starts_with(part)), "{name} lacks {part}");
@@ -92,7 +65,7 @@ fn builtin_scenarios_start_with_a_comment_giving_question_expectation_and_source
 #[test]
 fn scenarios_in_the_measured_directory_share_cluster_and_node_pools() {
     let cluster = |name: &str| {
-        let file = toml_text_to_json(&std::fs::read_to_string(scenario_path(name)).expect("it is there"));
+        let file = toml_text_to_json(&std::fs::read_to_string(common::path(name)).expect("it is there"));
         (file["cluster"].clone(), file["node_pool"].clone())
     };
     let own = cluster("measured-cluster");
@@ -108,7 +81,7 @@ fn scenarios_in_the_measured_directory_share_cluster_and_node_pools() {
 fn every_parameter_of_the_measured_scenarios_can_be_overridden() {
     use rollproof::base::IntOrPercent::Int;
     let app = |name: &str, argument: &str| {
-        let scenario = load_builtin_or_panic(name, &[argument]);
+        let scenario = common::load(name, &[argument]);
         let spec = (*scenario.spec).clone();
         (spec.apps.iter().next().cloned().expect("the app"), spec.groups.iter().next().cloned().expect("a group"), spec)
     };
@@ -124,15 +97,15 @@ fn every_parameter_of_the_measured_scenarios_can_be_overridden() {
         assert_eq!(app(&name, "app.web.pdb=\"none\"").2.budgets.len(), 0);
     }
     for name in ["measured/etcdkill", "measured/leasekill"] {
-        let scenario = load_builtin_or_panic(name, &["fault[0].signal=\"term\""]);
+        let scenario = common::load(name, &["fault[0].signal=\"term\""]);
         assert_eq!(scenario.faults[0].values.choice("signal"), "term");
     }
     for (name, key) in [("masters", "master_down"), ("masters", "master_pause"), ("upgradeworkers", "worker_down")] {
-        let scenario = load_builtin_or_panic(&format!("measured/{name}"), &[&format!("strategy.{key}=\"33s\"")]);
+        let scenario = common::load(&format!("measured/{name}"), &[&format!("strategy.{key}=\"33s\"")]);
         assert_eq!(scenario.strategy.values.span(key), Span::secs(33));
     }
     assert_eq!(
-        load_builtin_or_panic("measured/masters", &["strategy.signal=\"kill\""]).strategy.values.choice("signal"),
+        common::load("measured/masters", &["strategy.signal=\"kill\""]).strategy.values.choice("signal"),
         "kill"
     );
 }
@@ -140,7 +113,7 @@ fn every_parameter_of_the_measured_scenarios_can_be_overridden() {
 #[test]
 fn resolved_scenario_round_trips_and_resolving_is_idempotent() {
     for name in scenario_names() {
-        let scenario = load_builtin_or_panic(name, &[]);
+        let scenario = common::load(name, &[]);
         let text = resolved(&scenario);
         let again = parse("resolved.toml", text, &[], None).unwrap_or_else(|refused| panic!("{name}: {refused}"));
         assert_eq!(again.spec, scenario.spec, "{name}");
@@ -159,7 +132,7 @@ fn resolved_scenario_round_trips_and_resolving_is_idempotent() {
 
 #[test]
 fn each_default_in_the_resolved_toml_has_a_comment_naming_its_source() {
-    let scenario = load_builtin_or_panic("book-ch18", &[]);
+    let scenario = common::load("book-ch18", &[]);
     let text = resolved(&scenario);
     for line in [
         "election = \"1s\"  # default: etcd embed/config.go",
@@ -177,7 +150,7 @@ fn each_default_in_the_resolved_toml_has_a_comment_naming_its_source() {
 
 #[test]
 fn book_ch18_scenario_has_the_cluster_described_in_the_book() {
-    let spec = load_builtin_or_panic("book-ch18", &[]).spec;
+    let spec = common::load("book-ch18", &[]).spec;
     let plane = &spec.control_plane;
     assert_eq!((plane.from, plane.to), (Version::new(1, 14, 10), Version::new(1, 15, 7)));
     assert_eq!(
@@ -198,7 +171,7 @@ fn book_ch18_scenario_has_the_cluster_described_in_the_book() {
 
 /// The first workload and the PodDisruptionBudgets of scenario `book-ch18` with these overrides.
 fn web_app_and_pdbs(overrides: &[&str]) -> (AppSpec, Vec<PdbSpec>) {
-    let spec = load_builtin_or_panic("book-ch18", overrides).spec;
+    let spec = common::load("book-ch18", overrides).spec;
     (spec.apps.iter().next().cloned().expect("the app"), spec.budgets.clone())
 }
 
@@ -207,7 +180,7 @@ fn overrides_apply_to_replicas_pdbs_probes_and_presets() {
     use rollproof::base::IntOrPercent::Int;
     for replicas in [1, 2, 5] {
         let argument = format!("cluster.control_plane.replicas={replicas}");
-        assert_eq!(load_builtin_or_panic("book-ch18", &[&argument]).spec.control_plane.replicas, replicas);
+        assert_eq!(common::load("book-ch18", &[&argument]).spec.control_plane.replicas, replicas);
     }
     let (app, _) = web_app_and_pdbs(&["app.web.pre_stop=\"0s\"", "app.web.on_sigterm=\"exit\""]);
     assert_eq!((app.pre_stop, app.on_sigterm), (Span::ZERO, OnSigterm::Exit));
@@ -217,9 +190,8 @@ fn overrides_apply_to_replicas_pdbs_probes_and_presets() {
     assert_eq!(budgets[0].rule, PdbRule::MinAvailable(Int(1)), "it replaces max_unavailable");
     let (_, budgets) = web_app_and_pdbs(&["app.web.pdb=\"none\"", "app.web.pdb.min_available=1"]);
     assert_eq!(budgets[0].rule, PdbRule::MinAvailable(Int(1)), "a table replaces the word");
-    let balancer = |overrides: &[&str]| {
-        load_builtin_or_panic("measured-cluster", overrides).spec.control_plane.load_balancer.clone()
-    };
+    let balancer =
+        |overrides: &[&str]| common::load("measured-cluster", overrides).spec.control_plane.load_balancer.clone();
     let changed = balancer(&["cluster.control_plane.load_balancer.interval=\"7s\""]);
     assert_eq!((changed.interval, changed.check), (Span::secs(7), HealthCheck::Readyz), "the preset stays");
     assert_eq!(balancer(&["cluster.control_plane.load_balancer=\"nlb\""]).on_down, OnDown::Cut);
@@ -230,26 +202,26 @@ fn overrides_apply_to_replicas_pdbs_probes_and_presets() {
 #[test]
 fn skipped_minor_version_or_downgrade_is_rejected_at_the_override() {
     let refused =
-        load_builtin("book-ch18", &["cluster.version.to=\"1.16.0\""], None).expect_err("it skips 1.15").to_string();
+        try_load("book-ch18", &["cluster.version.to=\"1.16.0\""], None).expect_err("it skips 1.15").to_string();
     assert!(
         refused.starts_with("--set #1:1:20: error[E0202]: cannot upgrade the control plane from 1.14.10 to 1.16.0"),
         "{refused}"
     );
     assert!(refused.contains("version skew policy") && refused.contains("help: upgrade to 1.15 first"), "{refused}");
     let refused =
-        load_builtin("book-ch18", &["cluster.version.to=\"1.14.2\""], None).expect_err("it goes back").to_string();
+        try_load("book-ch18", &["cluster.version.to=\"1.14.2\""], None).expect_err("it goes back").to_string();
     assert!(refused.contains("cannot downgrade the control plane from 1.14.10 to 1.14.2"), "{refused}");
 }
 
 #[test]
 fn replacing_the_strategy_keeps_the_settings_that_both_have() {
     let given = &["strategy.post_drain_delay=\"2m\""][..];
-    let scenario = load_builtin("book-ch18", given, Some("kops")).expect("a strategy");
+    let scenario = try_load("book-ch18", given, Some("kops")).expect("a strategy");
     assert_eq!(scenario.strategy.name(), "kops");
     assert_eq!(scenario.strategy.values.span("post_drain_delay"), Span::mins(2));
     assert_eq!(scenario.strategy.values.count("validate_count"), 2, "the default of kops, not of kops-1.15");
-    assert_ne!(scenario.hash, load_builtin_or_panic("book-ch18", given).hash);
-    let refused = load_builtin("book-ch18", &[], Some("kosp")).expect_err("no such strategy").to_string();
+    assert_ne!(scenario.hash, common::load("book-ch18", given).hash);
+    let refused = try_load("book-ch18", &[], Some("kosp")).expect_err("no such strategy").to_string();
     assert!(refused.starts_with("--strategy:1:15: error[E0205]: unknown strategy `kosp`"), "{refused}");
     assert!(refused.contains("did you mean `kops`?"), "{refused}");
 }
@@ -258,10 +230,10 @@ fn replacing_the_strategy_keeps_the_settings_that_both_have() {
 fn schema_accepts_every_builtin_scenario_and_its_resolved_form() {
     let schema = schema();
     for name in scenario_names() {
-        let text = std::fs::read_to_string(scenario_path(name)).expect("it is there");
+        let text = std::fs::read_to_string(common::path(name)).expect("it is there");
         assert_eq!(mismatch(&schema, &schema, &toml_text_to_json(&text)), None, "{name}");
         assert_eq!(
-            mismatch(&schema, &schema, &toml_text_to_json(resolved(&load_builtin_or_panic(name, &[])))),
+            mismatch(&schema, &schema, &toml_text_to_json(resolved(&common::load(name, &[])))),
             None,
             "{name}, resolved"
         );
@@ -271,7 +243,7 @@ fn schema_accepts_every_builtin_scenario_and_its_resolved_form() {
 #[test]
 fn schema_rejects_misspelled_keys_and_invalid_values_at_any_depth() {
     let schema = schema();
-    let text = std::fs::read_to_string(scenario_path("book-ch18")).expect("it is there");
+    let text = std::fs::read_to_string(common::path("book-ch18")).expect("it is there");
     for (good, bad) in [
         ("[cluster.control_plane]\nreplicas", "[cluster.control_plane]\nreplica"),
         ("count = 3", "cuont = 3"),

@@ -1,12 +1,11 @@
 //! Tests manual drains and in-place component restarts, using the `measured/` scenarios that model a real test cluster.
 
 use rollproof::base::Time;
-use rollproof::observe::trace::{Record, Trace};
 use rollproof::sim::outcome::{Outcome, UpgradeResult, Verdict};
 use rollproof::world::fact::Fact;
 use rollproof::world::store::NodeReady;
 
-use crate::common::{assert_conserved, finished, load, run};
+use crate::common::{event_times, load, run, run_traced, trace_of};
 
 /// The seeds on which each test's assertions are checked.
 const SEED_RANGE: std::ops::RangeInclusive<u64> = 1..=20;
@@ -20,16 +19,6 @@ fn phase_times(outcome: &Outcome, phase: &str) -> Vec<(f64, f64)> {
     steps.map(|step| (step.start_s, step.end_s.expect("it ended") - step.start_s)).collect()
 }
 
-/// The times of the matching trace events, in seconds.
-fn event_times(trace: &Trace, matches_event: impl Fn(&Fact) -> bool) -> Vec<f64> {
-    trace
-        .records
-        .iter()
-        .filter(|record| matches_event(&record.fact))
-        .map(|record: &Record| record.at.secs_f64())
-        .collect()
-}
-
 /// The first line of tool output, which summarizes the first drain.
 fn first_tool_output(outcome: &Outcome) -> &str {
     &outcome.upgrade.remarks.first().expect("each drain is remarked on").text
@@ -40,7 +29,6 @@ fn draining_two_pods_with_min_available_5_of_6_retries_one_eviction() {
     let scenario = load("measured/drainone", &[]);
     for seed in SEED_RANGE {
         let outcome = run(&scenario, seed);
-        assert_conserved(&outcome);
         assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "seed {seed}");
         assert!(
             first_tool_output(&outcome).ends_with("(pods: 2, retries of blocked evictions: 1)"),
@@ -77,14 +65,13 @@ fn draining_a_single_replica_is_an_outage_until_its_replacement_is_ready() {
 
 #[test]
 fn a_node_that_was_drained_stays_cordoned_and_nothing_is_upgraded() {
-    let done = finished(&load("measured/drainone", &["strategy.nodes=\"workers-2, workers-1\""]), 1, true);
-    let trace = done.trace.expect("it was asked for");
+    let (outcome, trace) = run_traced(&load("measured/drainone", &["strategy.nodes=\"workers-2, workers-1\""]), 1);
     let cordoned = event_times(&trace, |fact| matches!(fact, Fact::NodeCordoned { unschedulable: true, .. }));
     assert_eq!(cordoned.len(), 2, "both before the first drain");
     let first = event_times(&trace, |fact| matches!(fact, Fact::Evicted { .. }))[0];
     assert!(cordoned.iter().all(|at| *at < first), "{cordoned:?} {first}");
     assert_eq!(event_times(&trace, |fact| matches!(fact, Fact::NodeCordoned { unschedulable: false, .. })).len(), 0);
-    assert_eq!(phase_times(&done.outcome, "draining").len(), 2);
+    assert_eq!(phase_times(&outcome, "draining").len(), 2);
 }
 
 #[test]
@@ -92,7 +79,6 @@ fn rolling_control_plane_restart_loses_no_workload_requests() {
     let scenario = load("measured/masters", &["objective.max_lost=0", "objective.max_exposed=\"0s\""]);
     for seed in SEED_RANGE {
         let outcome = run(&scenario, seed);
-        assert_conserved(&outcome);
         assert_eq!(outcome.verdict, Verdict::Holds, "seed {seed}: {:?}", outcome.reasons);
         assert_eq!((outcome.requests.lost, outcome.requests.exposed_s), (0, 0.0), "seed {seed}");
         let downs: Vec<f64> =
@@ -112,7 +98,7 @@ fn rolling_control_plane_restart_loses_no_workload_requests() {
 fn stopped_api_server_stays_in_rotation_for_two_to_four_seconds() {
     let scenario = load("measured/masters", &[]);
     for seed in SEED_RANGE {
-        let trace = finished(&scenario, seed, true).trace.expect("it was asked for");
+        let trace = trace_of(&scenario, seed);
         let stopping = event_times(&trace, |fact| matches!(fact, Fact::ServerStopping { .. }));
         let out = event_times(&trace, |fact| matches!(fact, Fact::ServerInRotation { used: false, .. }));
         assert_eq!((stopping.len(), out.len()), (3, 3), "seed {seed}");
@@ -126,15 +112,13 @@ fn stopped_api_server_stays_in_rotation_for_two_to_four_seconds() {
 fn workers_restarted_one_at_a_time_are_never_reported_not_ready() {
     let scenario = load("measured/upgradeworkers", &[]);
     for seed in SEED_RANGE {
-        let done = finished(&scenario, seed, true);
-        assert_conserved(&done.outcome);
-        assert_eq!(done.outcome.upgrade.result, UpgradeResult::Completed, "seed {seed}");
-        assert_eq!((phase_times(&done.outcome, "draining").len(), done.outcome.upgrade.remarks.len()), (3, 3));
-        for (start, lasted) in phase_times(&done.outcome, "transition") {
+        let (outcome, trace) = run_traced(&scenario, seed);
+        assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "seed {seed}");
+        assert_eq!((phase_times(&outcome, "draining").len(), outcome.upgrade.remarks.len()), (3, 3));
+        for (start, lasted) in phase_times(&outcome, "transition") {
             // A worker's restart takes 5 s of downtime, 1 s for each of three services, and six commands.
             assert!((8.08..8.25).contains(&lasted), "seed {seed}: {lasted} from {start}");
         }
-        let trace = done.trace.expect("it was asked for");
         let unready = |fact: &Fact| matches!(fact, Fact::NodeReadyIs { ready, .. } if *ready != NodeReady::True);
         assert_eq!(event_times(&trace, unready), Vec::<f64>::new(), "seed {seed}");
         let uncordoned = event_times(&trace, |fact| matches!(fact, Fact::NodeCordoned { unschedulable: false, .. }));
@@ -144,9 +128,8 @@ fn workers_restarted_one_at_a_time_are_never_reported_not_ready() {
 
 #[test]
 fn undrained_pods_survive_a_kubelet_restart_but_are_unready_until_probed() {
-    let done = finished(&load("measured/upgradeworkers", &["strategy.drain=false"]), 1, true);
-    let trace = done.trace.expect("it was asked for");
-    assert_eq!(done.outcome.pods.moves, 0);
+    let (outcome, trace) = run_traced(&load("measured/upgradeworkers", &["strategy.drain=false"]), 1);
+    assert_eq!(outcome.pods.moves, 0);
     assert_eq!(event_times(&trace, |fact| matches!(fact, Fact::PodExited { .. })), Vec::<f64>::new());
     let unready = event_times(&trace, |fact| matches!(fact, Fact::PodReady { ready: false, .. }));
     assert_eq!(unready.len(), 6, "each pod once: {unready:?}");
@@ -156,10 +139,9 @@ fn undrained_pods_survive_a_kubelet_restart_but_are_unready_until_probed() {
 #[test]
 fn in_place_upgrade_brings_every_node_to_the_target_version() {
     let to = ["cluster.version={ from = \"1.20.2\", to = \"1.20.15\" }"];
-    let done = finished(&load("measured-cluster", &to), 1, true);
-    assert_eq!(done.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", done.outcome.reasons);
-    assert_eq!(done.outcome.skew_violations, 0);
-    let trace = done.trace.expect("it was asked for");
+    let (outcome, trace) = run_traced(&load("measured-cluster", &to), 1);
+    assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{:?}", outcome.reasons);
+    assert_eq!(outcome.skew_violations, 0);
     let registered = |fact: &Fact| matches!(fact, Fact::NodeRegistered { version, .. } if version.patch == 15);
     let at = event_times(&trace, registered);
     assert_eq!(at.len(), 6, "three masters and three workers: {at:?}");
@@ -169,11 +151,11 @@ fn in_place_upgrade_brings_every_node_to_the_target_version() {
 #[test]
 fn run_without_an_upgrade_is_checked_until_the_time_limit() {
     let scenario = load("measured/rollout", &["objective.max_lost=0"]);
-    let done = finished(&scenario, 1, true);
-    assert_eq!(done.trace.expect("it was asked for").end, Time::ZERO + scenario.spec.horizon);
-    assert_eq!(done.outcome.verdict, Verdict::Refuted, "abrupt exits lose requests");
-    assert_eq!(done.outcome.upgrade.result, UpgradeResult::Completed);
-    assert_eq!(done.outcome.pods.moves, 4);
+    let (outcome, trace) = run_traced(&scenario, 1);
+    assert_eq!(trace.end, Time::ZERO + scenario.spec.horizon);
+    assert_eq!(outcome.verdict, Verdict::Refuted, "abrupt exits lose requests");
+    assert_eq!(outcome.upgrade.result, UpgradeResult::Completed);
+    assert_eq!(outcome.pods.moves, 4);
     let quiet = run(&load("measured/rollout", &["app.web.restart_at=\"never\"", "objective.max_lost=0"]), 1);
     assert_eq!((quiet.verdict, quiet.requests.lost), (Verdict::Holds, 0));
 }
@@ -182,7 +164,7 @@ fn run_without_an_upgrade_is_checked_until_the_time_limit() {
 fn rollout_starts_at_a_random_phase_of_probe_and_status_timers() {
     let scenario = load("measured/rollout", &[]);
     let lags = |seed| {
-        let trace = finished(&scenario, seed, true).trace.expect("it was asked for");
+        let trace = trace_of(&scenario, seed);
         let first = |what: &dyn Fn(&Fact) -> bool| event_times(&trace, what)[0];
         let deleted = first(&|fact| matches!(fact, Fact::PodDeleting { .. }));
         let unready = first(&|fact| matches!(fact, Fact::PodReady { ready: false, .. })) - deleted;

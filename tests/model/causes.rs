@@ -3,11 +3,11 @@
 use rollproof::observe::causes::causal_chain_indices;
 use rollproof::observe::trace::Trace;
 use rollproof::prove::explain;
-use rollproof::scenario::{self, Scenario};
+use rollproof::scenario::Scenario;
 use rollproof::world::fact::{Fact, LossCause, UpgradeUnit};
 use rollproof::world::ids::NodeId;
 
-use crate::common::{finished, load};
+use crate::common::{finished, load, parse};
 
 /// Six workloads on twelve nodes, whose pods exit immediately on SIGTERM.
 fn abrupt_exit_cluster(strategy: &str) -> Scenario {
@@ -24,7 +24,7 @@ fn abrupt_exit_cluster(strategy: &str) -> Scenario {
          [strategy]\nname = \"{strategy}\"\n",
         apps.concat()
     );
-    scenario::parse("fleet.toml", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"))
+    parse("fleet.toml", &text, &[])
 }
 
 /// The node whose upgrade step starts the chain, and the node of the first terminated pod in the chain.

@@ -1,20 +1,19 @@
 //! Reproduces public incident reports about cloud providers and upgrade tools, and tests the fix for each.
 
-use std::sync::atomic::AtomicBool;
-
 use rollproof::import::{InputFiles, Options, import};
 use rollproof::prove::advise::{AdviseOptions, advise};
-use rollproof::prove::{ExecOptions, NoJournal, review};
+use rollproof::prove::review;
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::outcome::UpgradeResult;
 use rollproof::sim::{Outcome, RunOptions};
+
+use crate::common::{exec_options, try_parse};
 
 const CLIENT_NODE_POOL_TOML: &str =
     "{ name = 'clients', count = 1, upgrade = false, runs_apps = false, in_load_balancer = false }";
 
 fn try_parse_scenario(text: &str, overrides: &[&str]) -> Result<Scenario, scenario::ScenarioError> {
-    let overrides: Vec<String> = overrides.iter().map(|it| (*it).to_owned()).collect();
-    scenario::parse("test.toml", text, &overrides, None)
+    try_parse("test.toml", text, overrides)
 }
 
 /// The TOML of a scenario with a `workers` pool configured by `worker_pool_keys`, and a `clients` pool.
@@ -115,12 +114,10 @@ fn scenario_toml_with_subnet(strategy: &str, addresses: u32) -> String {
 }
 
 fn advised_changes(text: &str, overrides: &[&str]) -> Vec<String> {
-    let (stop, mut question) = (AtomicBool::new(false), AdviseOptions::default());
+    let mut question = AdviseOptions::default();
     question.seeds = 1;
-    let mut work =
-        ExecOptions { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
     let scenario = try_parse_scenario(text, overrides).expect("the scenario is valid");
-    let advice = advise(&scenario, &question, &mut work).expect("the search ends");
+    let advice = advise(&scenario, &question, &mut exec_options(1)).expect("the search ends");
     assert!(advice.holds(), "{advice:#?}");
     advice.changes.iter().map(|change| format!("{}={}", change.path, change.value)).collect()
 }

@@ -2,35 +2,15 @@
 //! versions. The expected behaviour comes from the upgrade tools' source code.
 
 use rollproof::observe::trace::Record;
-use rollproof::scenario::{self, Scenario};
+use rollproof::sim::FinishedRun;
 use rollproof::sim::outcome::{Outcome, UpgradeResult, Verdict};
-use rollproof::sim::{self, FinishedRun, RunOptions};
 use rollproof::strategy::{CATALOG, StrategyEntry, TargetVersionUse};
 use rollproof::world::fact::Fact;
 use rollproof::world::ids::{MasterId, NodeId};
 use rollproof::world::membership::Membership;
 
-use crate::common;
-use crate::common::{assert_conserved, path};
-
-/// Loads a shipped scenario with overrides, optionally with another strategy.
-fn load_shipped(name: &str, strategy: Option<&str>, overrides: &[&str]) -> Scenario {
-    let overrides: Vec<String> = overrides.iter().map(|&text| text.to_owned()).collect();
-    match scenario::load(&path(name), &overrides, strategy) {
-        Ok(scenario) => scenario,
-        Err(refused) => panic!("{name} under {strategy:?} does not load:\n{refused}"),
-    }
-}
-
-fn run_traced(scenario: &Scenario, seed: u64) -> FinishedRun {
-    match sim::run(scenario, seed, RunOptions { trace: true, ..RunOptions::default() }) {
-        Ok(finished) => {
-            assert_conserved(&finished.outcome);
-            finished
-        }
-        Err(error) => panic!("{}, seed {seed}: {error}", scenario.strategy.name()),
-    }
-}
+use crate::common::{self, assert_contains, finished, load_with_strategy, try_load};
+use crate::strategies::strategy_names;
 
 fn trace_records(finished: &FinishedRun) -> &[Record] {
     &finished.trace.as_ref().expect("it was kept").records
@@ -45,11 +25,6 @@ fn stopped_control_plane_nodes(finished: &FinishedRun) -> Vec<u32> {
     stops.collect()
 }
 
-/// The names of all strategies except `plan`, which needs user-defined stages.
-fn strategy_names() -> impl Iterator<Item = &'static str> {
-    CATALOG.iter().map(|strategy| strategy.entry.name).filter(|name| !["plan", "runbook"].contains(name))
-}
-
 /// Only Kubespray violates the skew policy, at every minor upgrade: it restarts a control-plane node's kubelet before
 /// its API server (kubespray playbooks/upgrade_cluster.yml: roles kubernetes/node, then kubernetes/control-plane).
 fn breaks_the_skew_policy(name: &str) -> bool {
@@ -59,10 +34,10 @@ fn breaks_the_skew_policy(name: &str) -> bool {
 #[test]
 fn strategies_keep_the_skew_policy_and_reject_skipping_a_minor_version() {
     for name in strategy_names() {
-        let run = run_traced(&load_shipped("book-ch18", Some(name), &[]), 1).outcome;
+        let run = finished(&load_with_strategy("book-ch18", name, &[]), 1, true).outcome;
         assert_eq!(run.skew_violations > 0, breaks_the_skew_policy(name), "{name}: {}", run.skew_violations);
-        let skip = ["cluster.version.to=\"1.16.0\"".to_owned()];
-        let refused = scenario::load(&path("book-ch18"), &skip, Some(name)).expect_err("it skips a minor").to_string();
+        let skip = ["cluster.version.to=\"1.16.0\""];
+        let refused = try_load("book-ch18", &skip, Some(name)).expect_err("it skips a minor").to_string();
         assert!(refused.contains("does not allow kube-apiserver to skip a minor version"), "{name}: {refused}");
         assert!(refused.contains("strategy.hops") && refused.contains("except kOps"), "{name}: {refused}");
     }
@@ -75,7 +50,8 @@ fn strategies_upgrade_three_minor_versions_within_the_skew_policy() {
     for name in CATALOG.iter().filter(upgrades).map(|strategy| strategy.entry.name) {
         for nodes in ["walk", "jump"] {
             let nodes = format!("strategy.hop_nodes=\"{nodes}\"");
-            let run = run_traced(&load_shipped("hops", Some(name), &[&nodes, "app.web.traffic.new.rps=1"]), 1).outcome;
+            let run =
+                finished(&load_with_strategy("hops", name, &[&nodes, "app.web.traffic.new.rps=1"]), 1, true).outcome;
             assert_eq!(
                 run.skew_violations > 0,
                 breaks_the_skew_policy(name),
@@ -89,23 +65,19 @@ fn strategies_upgrade_three_minor_versions_within_the_skew_policy() {
 
 #[test]
 fn listed_hops_must_include_every_minor_version() {
-    let load = |hops: &str| {
-        let hops = [format!("strategy.hops={hops}")];
-        scenario::load(&path("hops"), &hops, None).map_err(|refused| refused.to_string())
-    };
+    let load =
+        |hops: &str| try_load("hops", &[&format!("strategy.hops={hops}")], None).map_err(|refused| refused.to_string());
     assert!(load(r#"["1.15.7", "1.16.9"]"#).is_ok());
     assert!(load(r#"["1.15.7", "1.16.9", "1.17.17"]"#).is_ok());
     let refused = load(r#"["1.16.9"]"#).expect_err("it skips 1.15");
-    assert!(
-        refused.contains("from 1.14.10 to 1.16.9") && refused.contains("add a 1.15 version to `hops`"),
-        "{refused}"
-    );
+    assert_contains(&refused, "from 1.14.10 to 1.16.9");
+    assert_contains(&refused, "add a 1.15 version to `hops`");
     assert!(load(r#""all""#).is_err());
 }
 
 #[test]
 fn etcd_is_upgraded_step_by_step_with_the_control_plane() {
-    let run = run_traced(&load_shipped("hops", None, &[]), 1);
+    let run = finished(&common::load("hops", &[]), 1, true);
     assert_eq!((run.outcome.verdict, run.outcome.requests.lost), (Verdict::Holds, 0), "{:?}", run.outcome.reasons);
     assert!(!trace_records(&run).iter().any(|record| matches!(record.fact, Fact::MemberRefused { .. })));
     let hops: Vec<&str> = run.outcome.upgrade.remarks.iter().map(|remark| remark.text.as_str()).collect();
@@ -120,20 +92,20 @@ fn etcd_is_upgraded_step_by_step_with_the_control_plane() {
 #[test]
 fn workload_using_a_removed_api_version_cannot_start_new_pods() {
     let uses = r#"app.web.uses_apis=["extensions/v1beta1/Deployment"]"#;
-    let scenario = load_shipped("hops", None, &[uses]);
+    let scenario = common::load("hops", &[uses]);
     assert!(scenario.warnings.to_string().contains("removed in Kubernetes 1.16"), "{}", scenario.warnings);
-    let run = run_traced(&scenario, 1);
+    let run = finished(&scenario, 1, true);
     assert!(trace_records(&run).iter().any(|record| matches!(record.fact, Fact::ApiMissed { .. })));
     assert_ne!(run.outcome.verdict, Verdict::Holds);
     let blocker = run.outcome.upgrade.blocker.expect("its budget lets no other pod go");
     assert!(blocker.contains("web"), "{blocker}");
-    let served = run_traced(&load_shipped("book-ch18", None, &[uses]), 1).outcome;
+    let served = finished(&common::load("book-ch18", &[uses]), 1, true).outcome;
     assert_eq!(served.verdict, Verdict::Holds, "1.15 serves it still");
 }
 
 #[test]
 fn kops_takes_down_one_etcd_member_at_a_time_and_honours_its_intervals() {
-    let outcome = run_traced(&load_shipped("book-ch18", Some("kops"), &[]), 1).outcome;
+    let outcome = finished(&load_with_strategy("book-ch18", "kops", &[]), 1, true).outcome;
     let etcd = outcome.etcd.as_ref().expect("kops shows etcd");
     assert_eq!((etcd.min_members, etcd.quorum_breaks), (2, 0));
     let begins = |unit: &str| {
@@ -149,7 +121,7 @@ fn kops_takes_down_one_etcd_member_at_a_time_and_honours_its_intervals() {
 fn run_with_slow_boot(strategy: &str, faults: &str) -> FinishedRun {
     let faults = format!("fault={faults}");
     let machine = r#"cluster.control_plane.machine={ preset = "ec2", boot = "12m" }"#;
-    run_traced(&load_shipped("book-ch18", Some(strategy), &[machine, &faults]), 1)
+    finished(&load_with_strategy("book-ch18", strategy, &[machine, &faults]), 1, true)
 }
 
 /// A fault that makes validation pass wrongly for eight seconds. Tests set `OFFSET` to cover kOps's second validation
@@ -163,13 +135,14 @@ fn failed_validation_stops_kops_before_the_second_control_plane_node() {
     assert_eq!(old.outcome.upgrade.result, UpgradeResult::Failed);
     assert_eq!(stopped_control_plane_nodes(&old), [1], "the second master is not touched");
     assert_eq!(old.outcome.etcd.expect("it shows etcd").quorum_breaks, 0);
-    let new = run_traced(
-        &load_shipped(
+    let new = finished(
+        &load_with_strategy(
             "book-ch18",
-            Some("kops"),
+            "kops",
             &[r#"cluster.control_plane.machine={ preset = "ec2", boot = "40m" }"#],
         ),
         1,
+        true,
     );
     assert_eq!((new.outcome.upgrade.result, stopped_control_plane_nodes(&new)), (UpgradeResult::Failed, vec![1]));
 }
@@ -201,7 +174,7 @@ fn etcd_leaders_at_node_shutdowns(run: &FinishedRun) -> Vec<(u32, Option<MasterI
 #[test]
 fn cluster_api_with_surge_keeps_three_healthy_etcd_voters() {
     for seed in 1..=10 {
-        let run = run_traced(&load_shipped("kcp-surge", None, &[]), seed);
+        let run = finished(&common::load("kcp-surge", &[]), seed, true);
         let etcd = run.outcome.etcd.as_ref().expect("it shows etcd");
         assert_eq!(run.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", run.outcome.upgrade.blocker);
         assert_eq!((etcd.min_members, etcd.quorum_breaks), (3, 0), "seed {seed}");
@@ -224,7 +197,7 @@ fn cluster_api_with_surge_keeps_three_healthy_etcd_voters() {
 #[test]
 fn cluster_api_without_surge_drops_to_two_etcd_voters() {
     for seed in 1..=10 {
-        let run = run_traced(&load_shipped("kcp-surge", None, &["strategy.control_plane_max_surge=0"]), seed);
+        let run = finished(&common::load("kcp-surge", &["strategy.control_plane_max_surge=0"]), seed, true);
         let etcd = run.outcome.etcd.as_ref().expect("it shows etcd");
         assert_eq!(run.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", run.outcome.upgrade.blocker);
         assert_eq!((etcd.min_members, etcd.quorum_breaks), (2, 0), "seed {seed}");
@@ -236,7 +209,7 @@ fn cluster_api_without_surge_drops_to_two_etcd_voters() {
 fn cluster_api_delays_an_etcd_member_removal_that_would_break_quorum() {
     let fault =
         r#"fault=[{ kind = "etcd-member-stop", target = "master-2", at = "master-1:cordoned", lasting = "5m" }]"#;
-    let run = run_traced(&load_shipped("kcp-surge", None, &["strategy.control_plane_max_surge=0", fault]), 1);
+    let run = finished(&common::load("kcp-surge", &["strategy.control_plane_max_surge=0", fault]), 1, true);
     let removed =
         trace_records(&run).iter().find(|r| matches!(r.fact, Fact::MemberIs { standing: Membership::Removed, .. }));
     let struck =
@@ -249,7 +222,7 @@ fn cluster_api_delays_an_etcd_member_removal_that_would_break_quorum() {
 #[test]
 fn up_to_1_28_new_etcd_members_join_as_voters_not_learners() {
     let run =
-        run_traced(&load_shipped("kcp-surge", None, &["cluster.version={ from = \"1.27.9\", to = \"1.28.4\" }"]), 1);
+        finished(&common::load("kcp-surge", &["cluster.version={ from = \"1.27.9\", to = \"1.28.4\" }"]), 1, true);
     assert!(
         !trace_records(&run).iter().any(|r| matches!(r.fact, Fact::MemberIs { standing: Membership::Learner, .. }))
     );
@@ -260,11 +233,11 @@ fn up_to_1_28_new_etcd_members_join_as_voters_not_learners() {
 
 #[test]
 fn zero_control_plane_surge_requires_three_nodes() {
-    let overrides = ["strategy.control_plane_max_surge=0".to_owned(), "cluster.control_plane.replicas=1".to_owned()];
-    let refused = scenario::load(&path("kcp-surge"), &overrides, None).expect_err("one master").to_string();
+    let overrides = ["strategy.control_plane_max_surge=0", "cluster.control_plane.replicas=1"];
+    let refused = try_load("kcp-surge", &overrides, None).expect_err("one master").to_string();
     assert!(refused.contains("requires at least 3 control-plane nodes"), "{refused}");
-    let single = load_shipped("kcp-surge", None, &["cluster.control_plane.replicas=1"]);
-    let outcome: Outcome = run_traced(&single, 1).outcome;
+    let single = common::load("kcp-surge", &["cluster.control_plane.replicas=1"]);
+    let outcome: Outcome = finished(&single, 1, true).outcome;
     assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{:?}", outcome.upgrade.blocker);
 }
 
@@ -272,7 +245,7 @@ fn zero_control_plane_surge_requires_three_nodes() {
 /// has not noticed yet. Although nothing else changes in the cluster, the tool's next poll must connect again.
 #[test]
 fn upgrade_tool_reconnects_after_a_refused_connection() {
-    let outcome = common::run(&load_shipped("flaws/masters-without-surge-repaired", None, &[]), 23);
+    let outcome = common::run(&common::load("flaws/masters-without-surge-repaired", &[]), 23);
     assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{:?}", outcome.upgrade.blocker);
 }
 
@@ -280,7 +253,7 @@ fn upgrade_tool_reconnects_after_a_refused_connection() {
 fn restarted_tool_finishes_removing_a_node_that_has_left_etcd() {
     for master in 1..=3 {
         let crash = format!("fault=[{{ kind = \"orchestrator-crash\", at = \"master-{master}:gate\" }}]");
-        let outcome = run_traced(&load_shipped("kcp-surge", Some("eks-managed"), &[&crash]), 1).outcome;
+        let outcome = finished(&load_with_strategy("kcp-surge", "eks-managed", &[&crash]), 1, true).outcome;
         assert_eq!(outcome.never_struck, [""; 0]);
         assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{:?}", outcome.upgrade.blocker);
     }

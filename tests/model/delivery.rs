@@ -8,11 +8,11 @@ use rollproof::scenario::{self, Scenario};
 use rollproof::sim::FinishedRun;
 use rollproof::world::fact::{Fact, LossCause, RolloutStage};
 
-use crate::common;
-use crate::common::{assert_conserved, finished};
+use crate::common::{self, client_pool_toml, finished, parse};
 
 /// A scenario without an upgrade: ten `web` pods, 200 requests per second on new connections, and a rollout.
 fn scenario_text(rollout: &str, app: &str) -> String {
+    let client_pool = client_pool_toml(2);
     format!(
         r#"
 schema = 1
@@ -25,12 +25,7 @@ limits = {{ horizon = "40m" }}
 name = "workers"
 count = 5
 
-[[node_pool]]
-name = "clients"
-count = 2
-upgrade = false
-runs_apps = false
-in_load_balancer = false
+{client_pool}
 
 [app.web]
 replicas = 10
@@ -49,14 +44,11 @@ rps = 200
 }
 
 fn rollout_scenario(rollout_toml: &str, app_toml: &str) -> Scenario {
-    scenario::parse("delivery", &scenario_text(rollout_toml, app_toml), &[], None)
-        .unwrap_or_else(|refused| panic!("{refused}"))
+    parse("delivery", &scenario_text(rollout_toml, app_toml), &[])
 }
 
 fn run_rollout(rollout_toml: &str, app_toml: &str) -> FinishedRun {
-    let finished = finished(&rollout_scenario(rollout_toml, app_toml), 1, true);
-    assert_conserved(&finished.outcome);
-    finished
+    finished(&rollout_scenario(rollout_toml, app_toml), 1, true)
 }
 
 /// Each stage that the rollout reached, with its time and traffic weight.
@@ -334,10 +326,8 @@ fn canary_rollout_completes_during_a_node_upgrade() {
     let text = rollout_table("flagger", "interval = \"30s\"");
     let mut upgrade = scenario::resolved(&rollout_scenario(&text, "")).to_owned();
     upgrade = upgrade.replace("to = \"1.30.2\"", "to = \"1.30.3\"");
-    let overrides = ["strategy={name = \"kops\"}".to_owned()];
-    let scenario = scenario::parse("both", &upgrade, &overrides, None).unwrap_or_else(|refused| panic!("{refused}"));
+    let scenario = parse("both", &upgrade, &["strategy={name = \"kops\"}"]);
     let finished = finished(&scenario, 1, true);
-    assert_conserved(&finished.outcome);
     assert!(time_of_stage(&finished, RolloutStage::Completed).is_some(), "{:?}", rollout_stages(&finished));
 }
 
@@ -346,8 +336,7 @@ fn per_request_and_interval_modes_agree_on_server_errors() {
     let of = |mode: &str| {
         let text =
             scenario::resolved(&rollout_scenario(&rollout_table("flagger", ""), HALF_OF_REQUESTS_FAIL_TOML)).to_owned();
-        let overrides = [format!("app.web.traffic.users.mode=\"{mode}\"")];
-        let scenario = scenario::parse("mode", &text, &overrides, None).unwrap_or_else(|refused| panic!("{refused}"));
+        let scenario = parse("mode", &text, &[&format!("app.web.traffic.users.mode=\"{mode}\"")]);
         let outcome = common::run(&scenario, 3);
         (outcome.requests.lost as f64, outcome.requests.expected_lost)
     };

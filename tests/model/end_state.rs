@@ -4,7 +4,7 @@
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::outcome::{DURATION, Outcome, UpgradeResult, Verdict};
 
-use crate::common::run;
+use crate::common::{self, run, try_parse};
 
 const BASE_SCENARIO_TOML: &str = r#"
 schema = 1
@@ -19,8 +19,7 @@ const CONTROL_PLANE_STAGE: &str = r#"{ groups = "masters", steps = ["terminate",
 
 pub fn parse(strategy: &str, overrides: &[&str]) -> Result<Scenario, String> {
     let text = format!("{BASE_SCENARIO_TOML}strategy.name = \"{strategy}\"\n");
-    let overrides: Vec<String> = overrides.iter().map(|&text| text.to_owned()).collect();
-    scenario::parse("test.toml", &text, &overrides, None).map_err(|refused| refused.to_string())
+    try_parse("test.toml", &text, overrides).map_err(|refused| refused.to_string())
 }
 
 pub fn load(strategy: &str, overrides: &[&str]) -> Scenario {
@@ -173,7 +172,7 @@ fn max_duration_price_and_fault_percentage_survive_resolving() {
     let overrides =
         ["objective.max_duration=30h", "node_pool.workers.price_per_hour=0.5", &bad_image_fault_at_progress("50%")];
     let scenario = load("gke-blue-green", &overrides);
-    let again = scenario::parse("test.toml", scenario::resolved(&scenario), &[], None).expect("it reads back");
+    let again = common::parse("test.toml", scenario::resolved(&scenario), &[]);
     assert_eq!(again.limits, scenario.limits);
     let (before, after) = (run(&scenario, 1), run(&again, 1));
     assert_eq!((after.digest, after.extra_cost), (before.digest, before.extra_cost));

@@ -1,13 +1,13 @@
 //! Tests the effect of each kind of fault by comparing runs with and without the fault.
 
 use rollproof::observe::trace::Trace;
-use rollproof::scenario::{self, Scenario};
-use rollproof::sim::outcome::{Outcome, UpgradeResult};
+use rollproof::scenario::Scenario;
+use rollproof::sim::outcome::UpgradeResult;
 use rollproof::world::fact::{Fact, StepPhase};
 use rollproof::world::ids::{MasterId, PodId};
 use rollproof::world::store::{Component, NodeReady};
 
-use crate::common::{assert_conserved, finished};
+use crate::common::{client_pool_toml, event_times, fault_toml, parse, run_traced};
 
 /// A scenario with three control-plane nodes, three workers and a three-replica workload with clients. `extra_toml` is
 /// further TOML.
@@ -16,6 +16,7 @@ fn base_scenario(strategy: &str, extra_toml: &str) -> Scenario {
 }
 
 fn scenario_with_overrides(strategy: &str, extra_toml: &str, overrides: &[&str]) -> Scenario {
+    let client_pool = client_pool_toml(1);
     let text = format!(
         r#"
         schema = 1
@@ -27,12 +28,7 @@ fn scenario_with_overrides(strategy: &str, extra_toml: &str, overrides: &[&str])
         [[node_pool]]
         name = "workers"
         count = 3
-        [[node_pool]]
-        name = "clients"
-        count = 1
-        upgrade = false
-        runs_apps = false
-        in_load_balancer = false
+        {client_pool}
         [app.web]
         replicas = 3
         spread = "hosts"
@@ -51,26 +47,7 @@ fn scenario_with_overrides(strategy: &str, extra_toml: &str, overrides: &[&str])
         name = "{strategy}"
         "#
     );
-    let overrides: Vec<String> = overrides.iter().map(|&text| text.to_owned()).collect();
-    match scenario::parse("faults.toml", &text, &overrides, None) {
-        Ok(scenario) => scenario,
-        Err(refused) => panic!("{refused}"),
-    }
-}
-
-fn fault_table(kind: &str, extra_toml: &str) -> String {
-    format!("[[fault]]\nkind = \"{kind}\"\n{extra_toml}\n")
-}
-
-fn run_traced(scenario: &Scenario, seed: u64) -> (Outcome, Trace) {
-    let run = finished(scenario, seed, true);
-    assert_conserved(&run.outcome);
-    (run.outcome, run.trace.expect("asked for"))
-}
-
-/// The times of the matching trace events, in seconds.
-fn event_times(trace: &Trace, matches_event: impl Fn(&Fact) -> bool) -> Vec<f64> {
-    trace.records.iter().filter(|record| matches_event(&record.fact)).map(|record| record.at.secs_f64()).collect()
+    parse("faults.toml", &text, overrides)
 }
 
 fn injection_time(trace: &Trace) -> f64 {
@@ -96,7 +73,7 @@ fn slowest_pod_wait_and_start_secs(trace: &Trace) -> (f64, f64) {
 /// worker retries every 10 to 15 s.
 #[test]
 fn image_pulls_back_off_until_the_registry_recovers() {
-    let strike = fault_table("registry-down", "at = \"workers-1:transition\"\nlasting = \"9m\"");
+    let strike = fault_toml("registry-down", "at = \"workers-1:transition\"\nlasting = \"9m\"");
     let (with, trace) = run_traced(&base_scenario("kops", &strike), 1);
     let (without, sound) = run_traced(&base_scenario("kops", ""), 1);
     assert!(event_times(&sound, |fact| matches!(fact, Fact::PullFailed { .. })).is_empty());
@@ -115,7 +92,7 @@ fn image_pulls_back_off_until_the_registry_recovers() {
 
 #[test]
 fn a_throttled_registry_makes_each_new_node_wait_for_its_images() {
-    let strike = fault_table("registry-throttled", "at = \"0s\"\nlasting = \"never\"\nfactor = 30");
+    let strike = fault_toml("registry-throttled", "at = \"0s\"\nlasting = \"never\"\nfactor = 30");
     let (_, slow) = run_traced(&base_scenario("kops", &strike), 1);
     let (_, fast) = run_traced(&base_scenario("kops", ""), 1);
     assert!(event_times(&slow, |fact| matches!(fact, Fact::PullFailed { .. })).is_empty());
@@ -126,7 +103,7 @@ fn a_throttled_registry_makes_each_new_node_wait_for_its_images() {
 /// Source: kubernetes pkg/controller/deployment/rolling.go: old pods are deleted only as new ones become Ready.
 #[test]
 fn an_image_that_crashes_stops_its_rollout_with_the_old_pods_serving() {
-    let more = fault_table("image-crash-loop", "target = \"web\"\nat = \"1m\"\nlasting = \"8m\"");
+    let more = fault_toml("image-crash-loop", "target = \"web\"\nat = \"1m\"\nlasting = \"8m\"");
     let scenario = scenario_with_overrides("none", &more, &["app.web.restart_at='2m'"]);
     let (outcome, trace) = run_traced(&scenario, 1);
     assert_eq!(outcome.requests.lost, 0, "{:?}", outcome.reasons);
@@ -141,7 +118,7 @@ fn an_image_that_crashes_stops_its_rollout_with_the_old_pods_serving() {
 /// 20 and 40 s.
 #[test]
 fn memory_leak_causes_oom_kills_with_backoff_until_it_ends() {
-    let more = fault_table("memory-kill", "target = \"web-1\"\nat = \"1m\"\nlasting = \"5m\"\nfills = \"30s\"");
+    let more = fault_toml("memory-kill", "target = \"web-1\"\nat = \"1m\"\nlasting = \"5m\"\nfills = \"30s\"");
     let (_, trace) = run_traced(&base_scenario("none", &more), 1);
     let exits = event_times(&trace, |fact| matches!(fact, Fact::PodExited { .. }));
     assert!((exits[0] - injection_time(&trace)).abs() < 1e-6, "{exits:?}");
@@ -158,7 +135,7 @@ fn memory_leak_causes_oom_kills_with_backoff_until_it_ends() {
 fn webhook_without_a_backend_rejects_evictions_unless_policy_is_ignore() {
     let more = |policy: &str| {
         let strike =
-            fault_table("webhook-backend-down", "target = \"guard\"\nat = \"workers-1:draining\"\nlasting = \"4m\"");
+            fault_toml("webhook-backend-down", "target = \"guard\"\nat = \"workers-1:draining\"\nlasting = \"4m\"");
         format!(
             "[app.policy]\nreplicas = 2\nreadiness = {{ period = \"2s\" }}\npre_stop = \"5s\"\n\
              pdb = {{ max_unavailable = 1 }}\n\
@@ -181,16 +158,16 @@ fn webhook_without_a_backend_rejects_evictions_unless_policy_is_ignore() {
 /// A container that passes its readiness probe before it crashes becomes an endpoint after every restart.
 #[test]
 fn an_image_that_crashes_after_it_was_ready_loses_requests_though_old_pods_serve() {
-    let more = fault_table("image-crash-loop", "target = \"web\"\nat = \"1m\"\nlasting = \"8m\"\nafter = \"10s\"");
+    let more = fault_toml("image-crash-loop", "target = \"web\"\nat = \"1m\"\nlasting = \"8m\"\nafter = \"10s\"");
     let (outcome, _) = run_traced(&scenario_with_overrides("none", &more, &["app.web.restart_at='2m'"]), 1);
     assert!(outcome.requests.lost > 0);
 }
 
-/// A cluster without an upgrade, with the fault `fault_toml` and a synthetic probe that writes to each etcd member.
-fn scenario_with_etcd_probe(fault_toml: &str) -> Scenario {
+/// A cluster without an upgrade, with the fault `fault` and a synthetic probe that writes to each etcd member.
+fn scenario_with_etcd_probe(fault: &str) -> Scenario {
     let puts = "[[probe]]\nname = \"puts\"\nkind = \"etcd-put\"\ntarget = \"each-member\"\n\
                 interval = \"200ms\"\nfrom = \"30s\"\nuntil = \"150s\"\n";
-    scenario_with_overrides("none", &format!("{puts}{fault_toml}"), &["strategy.start='3m'"])
+    scenario_with_overrides("none", &format!("{puts}{fault}"), &["strategy.start='3m'"])
 }
 
 /// The latency of each etcd put that was sent in this interval, in seconds, or `None` for a failed put.
@@ -210,7 +187,7 @@ fn put_latencies(trace: &Trace, from: f64, until: f64) -> Vec<Option<f64>> {
 fn slow_disk_delays_writes_only_on_the_etcd_leader() {
     let slowest = |target: &str| {
         let more = format!("target = \"{target}\"\nat = \"1m\"\nlasting = \"30s\"\nfsync = \"400ms\"");
-        let (_, trace) = run_traced(&scenario_with_etcd_probe(&fault_table("etcd-slow-disk", &more)), 4);
+        let (_, trace) = run_traced(&scenario_with_etcd_probe(&fault_toml("etcd-slow-disk", &more)), 4);
         let took = |from, until| -> Vec<f64> {
             put_latencies(&trace, from, until).into_iter().map(|put| put.expect("ok")).collect()
         };
@@ -228,7 +205,7 @@ fn slow_disk_delays_writes_only_on_the_etcd_leader() {
 
 #[test]
 fn full_etcd_rejects_writes_and_leases_expire_but_pods_keep_serving() {
-    let strike = fault_table("etcd-no-space", "at = \"1m\"\nlasting = \"3m\"");
+    let strike = fault_toml("etcd-no-space", "at = \"1m\"\nlasting = \"3m\"");
     let (outcome, trace) =
         run_traced(&scenario_with_overrides("none", &strike, &["strategy.start='8m'", "app.web.restart_at='70s'"]), 1);
     let (from, until) = (injection_time(&trace), recovery_time(&trace));
@@ -248,7 +225,7 @@ fn full_etcd_rejects_writes_and_leases_expire_but_pods_keep_serving() {
 /// quorum.
 #[test]
 fn partitioned_etcd_leader_is_replaced_and_cannot_serve_writes() {
-    let strike = fault_table("etcd-peer-cut", "target = \"etcd-leader\"\nat = \"1m\"\nlasting = \"1m\"");
+    let strike = fault_toml("etcd-peer-cut", "target = \"etcd-leader\"\nat = \"1m\"\nlasting = \"1m\"");
     let (_, trace) = run_traced(&scenario_with_etcd_probe(&strike), 2);
     let led = |fact: &Fact| if let Fact::MemberLeads { member, .. } = fact { Some(*member) } else { None };
     let leads: Vec<(f64, MasterId)> = trace
@@ -266,7 +243,7 @@ fn partitioned_etcd_leader_is_replaced_and_cannot_serve_writes() {
 
 #[test]
 fn nodes_in_a_partitioned_zone_are_unknown_until_it_heals() {
-    let strike = fault_table("zone-cut", "target = \"zone-2\"\nat = \"1m\"\nlasting = \"3m\"");
+    let strike = fault_toml("zone-cut", "target = \"zone-2\"\nat = \"1m\"\nlasting = \"3m\"");
     let scenario = scenario_with_overrides("none", &strike, &["strategy.start='6m'", "node_pool[0].zones=3"]);
     let (_, trace) = run_traced(&scenario, 1);
     let unknown = event_times(&trace, |fact| matches!(fact, Fact::NodeReadyIs { ready: NodeReady::Unknown, .. }));
@@ -290,9 +267,8 @@ fn overloaded_api_servers_delay_writes() {
         let evicted = event_times(&trace, |fact| matches!(fact, Fact::Evicted { .. }))[0];
         drained.iter().filter(|at| **at <= evicted).map(|at| evicted - at).fold(f64::MAX, f64::min)
     };
-    let wait = |master| {
-        fault_table("api-overload", &format!("target = \"master-{master}\"\nat = \"0s\"\nlasting = \"never\""))
-    };
+    let wait =
+        |master| fault_toml("api-overload", &format!("target = \"master-{master}\"\nat = \"0s\"\nlasting = \"never\""));
     let all: String = (1..=3).map(wait).collect();
     let (slow, quick) = (first(&all), first(""));
     assert!(slow > quick + 4.9 && slow < quick + 12.0, "{slow} {quick}");
@@ -300,7 +276,7 @@ fn overloaded_api_servers_delay_writes() {
 
 #[test]
 fn flapping_health_checks_repeatedly_take_an_api_server_out_of_rotation() {
-    let strike = fault_table("load-balancer-flap", "target = \"master-2\"\nat = \"1m\"\nlasting = \"5m\"");
+    let strike = fault_toml("load-balancer-flap", "target = \"master-2\"\nat = \"1m\"\nlasting = \"5m\"");
     let (_, trace) = run_traced(&scenario_with_overrides("none", &strike, &["strategy.start='9m'"]), 1);
     let of = |fact: &Fact| match *fact {
         Fact::ServerInRotation { master: MasterId(1), used } => Some(used),
@@ -320,7 +296,7 @@ fn reconnected_etcd_member_forces_an_election_only_without_pre_vote() {
     let leads = |from: &str, to: &str| {
         let strikes: String = (1..=3)
             .map(|master| {
-                fault_table(
+                fault_toml(
                     "etcd-leader-cut",
                     &format!("target = \"master-{master}\"\nat = \"{}m\"\nlasting = \"1m\"", 2 * master),
                 )
@@ -341,7 +317,7 @@ fn reconnected_etcd_member_forces_an_election_only_without_pre_vote() {
 #[test]
 fn etcd_corruption_is_detected_at_restart_and_holds_up_the_upgrade() {
     let strike = |lasting: &str| {
-        fault_table("etcd-corrupt-data", &format!("target = \"master-2\"\nat = \"1s\"\nlasting = \"{lasting}\""))
+        fault_toml("etcd-corrupt-data", &format!("target = \"master-2\"\nat = \"1s\"\nlasting = \"{lasting}\""))
     };
     let found = |fact: &Fact| *fact == Fact::MemberCorrupt { member: MasterId(1) };
     let (mended, trace) = run_traced(&base_scenario("kops", &strike("12m")), 1);
@@ -366,7 +342,7 @@ fn load_balancer_lag_keeps_a_stopped_api_server_in_rotation_longer() {
         out[0] - gone[0]
     };
     let (late, usual) =
-        (in_use(&fault_table("load-balancer-lag", "at = \"0s\"\nlasting = \"never\"\nby = \"40s\"")), in_use(""));
+        (in_use(&fault_toml("load-balancer-lag", "at = \"0s\"\nlasting = \"never\"\nby = \"40s\"")), in_use(""));
     assert!((late - usual - 40.0).abs() < 1e-3, "{late} {usual}");
 }
 
@@ -376,7 +352,7 @@ fn load_balancer_lag_keeps_a_stopped_api_server_in_rotation_longer() {
 fn a_volume_that_does_not_detach_keeps_its_pod_from_starting_elsewhere_until_it_does() {
     let db = "[app.db]\nkind = \"StatefulSet\"\nreplicas = 1\nvolume = {}\nreadiness = { period = \"2s\" }\n";
     let strikes =
-        fault_table("volume-stuck", "target = \"host-of:db-0\"\nat = \"workers-1:draining\"\nlasting = \"20m\"");
+        fault_toml("volume-stuck", "target = \"host-of:db-0\"\nat = \"workers-1:draining\"\nlasting = \"20m\"");
     let strikes = format!("{db}{strikes}");
     let (_, held) = run_traced(&scenario_with_overrides("kops", &strikes, &["limits.tail='25m'"]), 1);
     let (_, free) = run_traced(&base_scenario("kops", db), 1);
@@ -388,7 +364,7 @@ fn a_volume_that_does_not_detach_keeps_its_pod_from_starting_elsewhere_until_it_
 
 #[test]
 fn dns_outage_fails_only_new_in_cluster_connections() {
-    let strike = fault_table("dns-down", "at = \"3m\"\nlasting = \"1m\"");
+    let strike = fault_toml("dns-down", "at = \"3m\"\nlasting = \"1m\"");
     let kept = "[app.web.traffic.kept]\nfrom = \"pool:clients\"\nconnections = \"kept-alive\"\nrps = 50\n\
                 [app.web.traffic.outside]\nfrom = \"outside\"\nconnections = \"new\"\nrps = 50\n";
     let (outcome, _) = run_traced(
@@ -410,9 +386,9 @@ fn dns_outage_fails_only_new_in_cluster_connections() {
 /// candidates wait 15 s.
 #[test]
 fn leader_with_a_slow_clock_keeps_leading_after_losing_its_lease() {
-    let cut = fault_table("node-link-cut", "target = \"kcm-leader\"\nat = \"1m\"\nlasting = \"2m\"");
+    let cut = fault_toml("node-link-cut", "target = \"kcm-leader\"\nat = \"1m\"\nlasting = \"2m\"");
     let slow: String =
-        (1..=3).map(|n| fault_table("clock-drift", &format!("target = \"master-{n}\"\nat = \"0s\""))).collect();
+        (1..=3).map(|n| fault_toml("clock-drift", &format!("target = \"master-{n}\"\nat = \"0s\""))).collect();
     let overlap = |more: &str| {
         let (_, trace) = run_traced(&scenario_with_overrides("none", more, &["strategy.start='4m'"]), 1);
         let of = |lost: bool| {
@@ -427,7 +403,7 @@ fn leader_with_a_slow_clock_keeps_leading_after_losing_its_lease() {
     assert!(overlap(&cut) < -1.0, "one at a time: {}", overlap(&cut));
     let followers_slow_too = overlap(&format!("{cut}{slow}"));
     assert!(followers_slow_too < 0.0, "all clocks alike do no harm: {followers_slow_too}");
-    let leader_only = fault_table("clock-drift", "target = \"kcm-leader\"\nat = \"1s\"");
+    let leader_only = fault_toml("clock-drift", "target = \"kcm-leader\"\nat = \"1s\"");
     assert!(
         (1.0..12.0).contains(&overlap(&format!("{cut}{leader_only}"))),
         "{}",
@@ -437,7 +413,7 @@ fn leader_with_a_slow_clock_keeps_leading_after_losing_its_lease() {
 
 #[test]
 fn never_ready_image_stalls_its_rollout_until_the_fault_ends() {
-    let more = fault_table("image-never-ready", "target = \"web\"\nat = \"1m\"\nlasting = \"6m\"");
+    let more = fault_toml("image-never-ready", "target = \"web\"\nat = \"1m\"\nlasting = \"6m\"");
     let (outcome, trace) =
         run_traced(&scenario_with_overrides("none", &more, &["app.web.restart_at='2m'", "strategy.start='12m'"]), 1);
     assert_eq!(outcome.requests.lost, 0, "{:?}", outcome.reasons);
@@ -455,7 +431,7 @@ fn never_ready_image_stalls_its_rollout_until_the_fault_ends() {
 fn pods_marked_not_ready_after_their_kubelet_returned_recover() {
     let many = "[app.many]\nreplicas = 1500\ncpu = \"1m\"\nmemory = \"1Mi\"\n";
     let more = many.to_owned()
-        + &fault_table("kubelet-start-failure", "target = \"workers-1\"\nat = \"1m\"\nlasting = \"47s\"");
+        + &fault_toml("kubelet-start-failure", "target = \"workers-1\"\nat = \"1m\"\nlasting = \"47s\"");
     let plan = scenario_with_overrides("none", &more, &["node_pool[0].max_pods=600", "limits.horizon='10m'"]);
     let (_, trace) = run_traced(&plan, 1);
     let turned = |to: bool| event_times(&trace, |fact| matches!(fact, Fact::PodReady { ready, .. } if *ready == to));

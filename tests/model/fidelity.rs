@@ -343,6 +343,7 @@ fn invalid_experiment_parameters_are_reported_with_their_line() {
 #[cfg(feature = "cli")]
 mod page {
     use super::{compare_with_measurements, read_measurements};
+    use crate::common::assert_contains;
     use rollproof::fidelity::judge::test_metrics;
     use rollproof::fidelity::report::{
         ConfigResult, ExperimentResult, FidelityReport, PublishedResult, Repetition, Totals,
@@ -422,10 +423,8 @@ mod page {
     fn fidelity_plot_has_its_result_in_the_title_and_is_deterministic() {
         let found = compare_with_measurements(read_measurements(&["leasekill.jsonl"]), 20, 1);
         let svg = fidelity_plot::svg(&found.families[0]).expect("it draws");
-        assert!(
-            svg.contains("leasekill: simulation fits the measurements for all 2 metrics") && svg.contains("fail-over"),
-            "{svg}"
-        );
+        assert_contains(&svg, "leasekill: simulation fits the measurements for all 2 metrics");
+        assert_contains(&svg, "fail-over");
         assert_eq!(svg, fidelity_plot::svg(&found.families[0]).expect("it draws"));
         assert!(fidelity_plot::png(&found.families[0]).expect("it draws").starts_with(b"\x89PNG"));
     }

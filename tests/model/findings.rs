@@ -1,14 +1,14 @@
 //! Findings name the workload that causes a problem, and advice fixes it the way an operator would.
 
-use std::sync::atomic::AtomicBool;
-
 use proptest::prelude::*;
 use rollproof::prove::advise::{Advice, AdviseOptions, advise};
-use rollproof::prove::{ExecOptions, NoJournal, review};
+use rollproof::prove::{ExecOptions, review};
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::findings::Finding;
 use rollproof::sim::outcome::Verdict;
 use rollproof::sim::{Outcome, RunOptions};
+
+use crate::common::{exec_options, parse};
 
 const CLIENT_TRAFFIC_TOML: &str = "traffic.users = { from = \"pool:clients\", rps = 20 }";
 const SAFE_WORKLOAD_KEYS: &str = "replicas = 2\nreadiness = {}\npre_stop = \"10s\"\npdb = { max_unavailable = 1 }";
@@ -40,10 +40,9 @@ fn finding_ids(findings: &[Finding]) -> Vec<(&str, &str)> {
 }
 
 fn run_advise_until(plan: &Scenario, is_out_of_time: &(dyn Fn() -> bool + Sync)) -> Advice {
-    let (stop, mut question) = (AtomicBool::new(false), AdviseOptions::default());
+    let mut question = AdviseOptions::default();
     question.seeds = 4;
-    let mut work =
-        ExecOptions { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: is_out_of_time, journal: &mut NoJournal };
+    let mut work = ExecOptions { over: is_out_of_time, ..exec_options(1) };
     advise(plan, &question, &mut work).expect("the search ends")
 }
 
@@ -240,11 +239,9 @@ fn advice_for_a_large_cluster_also_fixes_at_risk_workloads_that_no_seed_harmed()
     apps += &workload_with_clients("sound", SAFE_WORKLOAD_KEYS);
     let plan = scenario::document(&shop_scenario("kubeadm", &apps)).replace("count = 3", "count = 6");
     let plan = Scenario::from_toml(&plan).unwrap();
-    let (stop, mut question) = (AtomicBool::new(false), AdviseOptions::default());
+    let mut question = AdviseOptions::default();
     question.events = Some(1);
-    let mut work =
-        ExecOptions { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
-    let advice = advise(&plan, &question, &mut work).unwrap();
+    let advice = advise(&plan, &question, &mut exec_options(2)).unwrap();
     assert_eq!((advice.verdict, advice.after.seeds), (Verdict::Holds, 8), "{:#?}", advice.findings);
     assert_eq!(advice.changes.iter().filter(|change| change.path.ends_with(".pdb")).count(), 130);
     assert!(advice.changes.iter().all(|change| change.of != "sound"));
@@ -280,7 +277,7 @@ proptest! {
         prop_assert_eq!(before.findings.is_empty(), before.verdict != Verdict::Refuted);
 
         let advice = run_advise(&plan);
-        let changed = scenario::parse("changed.toml", &advice.document, &[], None).unwrap();
+        let changed = parse("changed.toml", &advice.document, &[]);
         let after = run_first_seed(&changed);
         prop_assert!(!advice.holds() || after.verdict == Verdict::Holds);
         for ((old, new), keys) in plan.spec.apps.iter().zip(changed.spec.apps.iter()).zip(&workloads) {

@@ -2,12 +2,12 @@
 //! its `-repaired` twin holds. Static checks are disabled, so the simulation has to find the flaw.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
-use std::sync::atomic::AtomicBool;
 
-use rollproof::prove::{ExecOptions, NoJournal, Proof, ProveOptions, ask, prove};
+use rollproof::prove::{Proof, ProveOptions, ask, prove};
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::outcome::Verdict;
+
+use crate::common::{exec_options, load, repository_root};
 
 /// A planted flaw: its scenario, the number of faults that expose it, the violated invariant, and text that its causal
 /// chain must contain.
@@ -55,8 +55,7 @@ const PLANTED_FLAWS: &[PlantedFlaw] = &[
 ];
 
 fn load_flaw_scenario(name: &str) -> Scenario {
-    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("scenarios/flaws/{name}.toml"));
-    scenario::load(&path, &[], None).unwrap_or_else(|refused| panic!("{name}: {refused}"))
+    load(&format!("flaws/{name}"), &[])
 }
 
 fn run_proof(plan: &Scenario, flaw: &PlantedFlaw) -> Proof {
@@ -73,10 +72,7 @@ fn run_proof(plan: &Scenario, flaw: &PlantedFlaw) -> Proof {
         statics: false,
         faults_per_hour: None,
     };
-    let stop = AtomicBool::new(false);
-    let journal = &mut NoJournal;
-    let mut work = ExecOptions { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal };
-    prove(plan, &ask, &mut work).unwrap_or_else(|failed| panic!("{}: {failed}", flaw.name))
+    prove(plan, &ask, &mut exec_options(2)).unwrap_or_else(|failed| panic!("{}: {failed}", flaw.name))
 }
 
 #[test]
@@ -98,9 +94,7 @@ fn every_planted_flaw_is_refuted_and_every_repaired_scenario_passes() {
 #[test]
 fn no_prestop_is_harmless_if_the_app_outwaits_the_slowest_kube_proxy() {
     let proof = |changes: &[&str]| {
-        let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("scenarios/flaws/no-pre-stop.toml");
-        let changes: Vec<String> = changes.iter().map(|change| (*change).to_owned()).collect();
-        let plan = scenario::load(&path, &changes, None).unwrap_or_else(|refused| panic!("{refused}"));
+        let plan = load("flaws/no-pre-stop", changes);
         run_proof(&plan, &planted_flaw("no-pre-stop", "no-exposure", "")).verdict
     };
     let waits = "app.web.reaction='2s'";
@@ -111,7 +105,7 @@ fn no_prestop_is_harmless_if_the_app_outwaits_the_slowest_kube_proxy() {
 
 #[test]
 fn flaws_folder_contains_exactly_the_flawed_and_repaired_pairs() {
-    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("scenarios/flaws");
+    let folder = repository_root().join("scenarios/flaws");
     let files = std::fs::read_dir(folder).expect("the folder is there").flatten();
     let found: BTreeSet<String> =
         files.filter_map(|file| file.path().file_stem().map(|stem| stem.to_string_lossy().into_owned())).collect();

@@ -2,9 +2,11 @@
 //! planes.
 
 use rollproof::base::Span;
-use rollproof::import::{Imported, InputFiles, Options, import};
-use rollproof::scenario::{self, Scenario};
+use rollproof::import::{Imported, Options};
+use rollproof::scenario::Scenario;
 use rollproof::sim::outcome::{Outcome, UpgradeResult};
+
+use crate::common::{import_with_options, import_yaml_text, parse};
 
 const EKS_NODE_GROUP_LABEL: &str = "eks.amazonaws.com/nodegroup: system";
 const KARPENTER_NODE_POOL_LABEL: &str = "karpenter.sh/nodepool: default";
@@ -43,14 +45,6 @@ fn system_pod_yaml(name: &str, node: &str) -> String {
     object_yaml("v1", "Pod", &format!("{name}, namespace: kube-system"), &body)
 }
 
-fn import_yaml_with_options(text: &str, options: &Options) -> Imported {
-    import(&InputFiles::of_text("all.yaml", text).expect("it is YAML"), options).expect("it imports")
-}
-
-fn import_yaml(text: &str) -> Imported {
-    import_yaml_with_options(text, &Options::default())
-}
-
 /// The `key = value` lines of the first table that starts with `header`, without comments.
 fn toml_table_lines<'i>(imported: &'i Imported, header: &str) -> impl Iterator<Item = &'i str> + use<'i> {
     let (_, rest) = imported.scenario.split_once(header).expect("the table exists");
@@ -80,12 +74,11 @@ fn is_not_simulated(import: &Imported, field: &str) -> bool {
 }
 
 fn parse_imported_scenario(import: &Imported) -> Scenario {
-    scenario::parse("imported", &import.scenario, &[], None)
-        .unwrap_or_else(|error| panic!("{error}\n{}", import.scenario))
+    parse("imported", &import.scenario, &[])
 }
 
 fn import_and_run(manifests: &str) -> Outcome {
-    parse_imported_scenario(&import_yaml(manifests)).run(1).expect("it runs")
+    parse_imported_scenario(&import_yaml_text(manifests)).run(1).expect("it runs")
 }
 
 fn assert_stalls(text: &str, blocker: &str) {
@@ -99,14 +92,12 @@ fn karpenter_keeps_its_pool_and_disruption_budget_beside_managed_node_groups() {
     let text = node_yaml("a", EKS_NODE_GROUP_LABEL)
         + &node_yaml("k", KARPENTER_NODE_POOL_LABEL)
         + &karpenter_node_pool_yaml("disruption: {budgets: [{nodes: '0'}]}");
-    let found = import_yaml(&text);
+    let found = import_yaml_text(&text);
     assert_eq!(strategy_setting(&found, "name"), "eks-managed");
     assert_eq!(pool_strategy_keys(&found, "default"), ["name = \"karpenter-drift\"", "budget = 0"]);
     assert_stalls(&text, "allows 0 nodes");
-    let found = import_yaml_with_options(
-        &text,
-        &Options { strategy: Some("karpenter-drift".to_owned()), ..Options::default() },
-    );
+    let found =
+        import_with_options(&text, &Options { strategy: Some("karpenter-drift".to_owned()), ..Options::default() });
     assert_eq!(
         (pool_strategy_keys(&found, "default"), pool_strategy_keys(&found, "system")),
         (vec!["budget = 0".to_owned()], vec![])
@@ -115,15 +106,17 @@ fn karpenter_keeps_its_pool_and_disruption_budget_beside_managed_node_groups() {
 
 #[test]
 fn tools_that_cannot_be_combined_are_reported() {
-    let found =
-        import_yaml(&(node_yaml("a", "kops.k8s.io/instancegroup: nodes") + &node_yaml("k", KARPENTER_NODE_POOL_LABEL)));
+    let found = import_yaml_text(
+        &(node_yaml("a", "kops.k8s.io/instancegroup: nodes") + &node_yaml("k", KARPENTER_NODE_POOL_LABEL)),
+    );
     assert!(is_not_simulated(&found, "upgrade tool"));
     assert_eq!(parse_imported_scenario(&found).strategy.name(), "kops");
 }
 
 #[test]
 fn smallest_active_karpenter_disruption_budget_for_drift_applies() {
-    let of = |budgets: &str| import_yaml(&karpenter_node_pool_yaml(&format!("disruption: {{budgets: [{budgets}]}}")));
+    let of =
+        |budgets: &str| import_yaml_text(&karpenter_node_pool_yaml(&format!("disruption: {{budgets: [{budgets}]}}")));
     for (budgets, expected) in [
         ("{nodes: 20%}, {nodes: '0', reasons: [Drifted]}", "0"),
         ("{nodes: '0', reasons: [Underutilized]}, {nodes: 20%}", "20%"),
@@ -144,7 +137,7 @@ fn each_part_of_a_split_node_pool_gets_the_whole_budget() {
         .map(|name| node_yaml(name, &format!("{KARPENTER_NODE_POOL_LABEL}, large: {}", name < "c")))
         .concat();
     let pool = karpenter_node_pool_yaml("disruption: {budgets: [{nodes: 50%}]}");
-    let found = import_yaml(&(nodes + &pool + &web_deployment_yaml("nodeSelector: {large: 'true'}")));
+    let found = import_yaml_text(&(nodes + &pool + &web_deployment_yaml("nodeSelector: {large: 'true'}")));
     assert_eq!(
         (parse_imported_scenario(&found).spec.pools.len(), strategy_setting(&found, "budget").as_str()),
         (2, "2")
@@ -160,14 +153,14 @@ fn kops_groups_have_their_own_rolling_update_and_surge_only_on_aws() {
         kops("InstanceGroup", "fast", "rollingUpdate: {maxUnavailable: 100%}") + &kops("InstanceGroup", "slow", "");
     let on = |cloud: &str| kops("Cluster", "shop", &format!("cloudProvider: {cloud}")) + &groups;
     let live = node_yaml("a", "kops.k8s.io/instancegroup: fast") + &node_yaml("b", "kops.k8s.io/instancegroup: slow");
-    for found in [import_yaml(&on("aws")), import_yaml(&(on("aws") + &live))] {
+    for found in [import_yaml_text(&on("aws")), import_yaml_text(&(on("aws") + &live))] {
         assert_eq!(
             (pool_strategy_keys(&found, "fast"), pool_strategy_keys(&found, "slow")),
             (vec!["max_unavailable = \"100%\"".to_owned()], vec![])
         );
         assert_eq!(strategy_setting(&found, "max_surge"), "");
     }
-    assert_eq!(strategy_setting(&import_yaml(&on("gce")), "max_surge"), "0");
+    assert_eq!(strategy_setting(&import_yaml_text(&on("gce")), "max_surge"), "0");
 }
 
 #[test]
@@ -175,7 +168,7 @@ fn a_cluster_api_topology_gives_each_group_its_settings() {
     let groups = "{name: a, deletion: {nodeDrainTimeoutSeconds: 5}, \
                   rollout: {strategy: {rollingUpdate: {maxSurge: 0}}}}, {name: b}";
     let spec = format!("spec: {{topology: {{workers: {{machineDeployments: [{groups}]}}}}}}");
-    let found = import_yaml(&object_yaml("cluster.x-k8s.io/v1beta2", "Cluster", "shop", &spec));
+    let found = import_yaml_text(&object_yaml("cluster.x-k8s.io/v1beta2", "Cluster", "shop", &spec));
     assert_eq!(pool_strategy_keys(&found, "a"), ["max_surge = 0", "node_drain_timeout = \"5s\""]);
     assert!(pool_strategy_keys(&found, "b").is_empty());
 }
@@ -185,7 +178,7 @@ fn eksctl_groups_have_their_own_strategy_concurrency_and_pod_limit() {
     let groups = "nodeGroups: [{name: own, maxPodsPerNode: 11}]\n\
                   managedNodeGroups: [{name: a, desiredCapacity: 3}, \
                   {name: b, spot: true, updateConfig: {maxUnavailable: 2}}]";
-    let found = import_yaml(&object_yaml("eksctl.io/v1alpha5", "ClusterConfig", "shop", groups));
+    let found = import_yaml_text(&object_yaml("eksctl.io/v1alpha5", "ClusterConfig", "shop", groups));
     assert_eq!(strategy_setting(&found, "name"), "eks-managed");
     assert_eq!(
         [pool_strategy_keys(&found, "own"), pool_strategy_keys(&found, "b")].concat(),
@@ -206,7 +199,7 @@ fn nodes_select_the_strategy_of_their_distribution() {
         (node_yaml("gk3-shop-pool-1", "cloud.google.com/gke-nodepool: pool"), "gke-autopilot"),
         (node_yaml("m", "node-role.kubernetes.io/control-plane: ''") + &node_yaml("a", "agentpool: a"), "kubeadm"),
     ] {
-        assert_eq!(strategy_setting(&import_yaml(&node), "name"), strategy);
+        assert_eq!(strategy_setting(&import_yaml_text(&node), "name"), strategy);
     }
 }
 
@@ -251,7 +244,7 @@ fn autopilot_waits_for_a_pod_that_is_not_safe_to_evict() {
 
 #[test]
 fn without_node_objects_the_pods_name_the_nodes() {
-    let found = import_yaml(
+    let found = import_yaml_text(
         &(system_pod_yaml("kube-apiserver-m", "m") + &system_pod_yaml("x", "a") + &system_pod_yaml("y", "b")),
     );
     assert_eq!((found.apps, strategy_setting(&found, "name").as_str()), (2, "kubeadm"));
@@ -259,13 +252,14 @@ fn without_node_objects_the_pods_name_the_nodes() {
     assert_eq!((scenario.spec.control_plane.replicas, scenario.spec.control_plane.schedulable), (1, false));
     let nodes = r#"nodes = [{ name = "a", zone = "zone-1" }, { name = "b", zone = "zone-2" }]"#;
     assert!(found.scenario.contains(nodes), "{}", found.scenario);
-    let alone =
-        parse_imported_scenario(&import_yaml(&(system_pod_yaml("kube-apiserver-m", "m") + &web_deployment_yaml(""))));
+    let alone = parse_imported_scenario(&import_yaml_text(
+        &(system_pod_yaml("kube-apiserver-m", "m") + &web_deployment_yaml("")),
+    ));
     assert!(alone.spec.control_plane.schedulable && alone.spec.pools.is_empty());
 }
 
 #[test]
 fn importing_a_kind_cluster_config_marks_the_node_size_as_assumed() {
-    let found = import_yaml(&object_yaml("kind.x-k8s.io/v1alpha4", "Cluster", "dev", ""));
+    let found = import_yaml_text(&object_yaml("kind.x-k8s.io/v1alpha4", "Cluster", "dev", ""));
     assert!(found.scenario.contains("control_plane.cpu = 1000  # assumed"), "{}", found.scenario);
 }

@@ -4,7 +4,7 @@
 use rollproof::scenario::{self, Scenario};
 use rollproof::world::fact::{Fact, LossCause};
 
-use crate::common::{assert_conserved, finished, run};
+use crate::common::{client_pool_toml, parse, run, run_traced};
 
 /// Clients call `backend_toml` through `frontend_toml`, while the workload named `restarted_app` gets a rolling
 /// restart.
@@ -16,6 +16,7 @@ fn ingress_scenario(
     clients_toml: &str,
 ) -> Scenario {
     let restart = |app: &str| if restarted_app == app { "restart_at = \"2m\"" } else { "" };
+    let client_pool = client_pool_toml(2);
     let text = format!(
         r#"
 schema = 1
@@ -28,12 +29,7 @@ limits = {{ horizon = "8m" }}
 name = "workers"
 count = 4
 
-[[node_pool]]
-name = "clients"
-count = 2
-upgrade = false
-runs_apps = false
-in_load_balancer = false
+{client_pool}
 
 [app.front]
 replicas = 3
@@ -58,7 +54,7 @@ rps = 400
         restart("front"),
         restart("web"),
     );
-    scenario::parse("ingress", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"))
+    parse("ingress", &text, &[])
 }
 
 const GRACEFUL_SHUTDOWN: &str = "pre_stop = \"15s\"\non_sigterm = \"drain\"";
@@ -66,7 +62,6 @@ const ABRUPT_EXIT_TOML: &str = "pre_stop = \"0s\"\non_sigterm = \"exit\"";
 
 fn lost_requests(scenario: &Scenario, seed: u64) -> u64 {
     let outcome = run(scenario, seed);
-    assert_conserved(&outcome);
     assert!(outcome.requests.sent > 80_000);
     outcome.requests.lost
 }
@@ -90,9 +85,7 @@ fn graceful_ingress_and_backend_lose_no_requests() {
 /// A request lost at either hop counts, so a graceful backend does not make up for an abrupt front tier.
 #[test]
 fn abrupt_ingress_exit_loses_requests_despite_a_graceful_backend() {
-    let finished = finished(&ingress_scenario("envoy", "front", GRACEFUL_SHUTDOWN, ABRUPT_EXIT_TOML, ""), 1, true);
-    assert_conserved(&finished.outcome);
-    let trace = finished.trace.expect("it was asked for");
+    let (outcome, trace) = run_traced(&ingress_scenario("envoy", "front", GRACEFUL_SHUTDOWN, ABRUPT_EXIT_TOML, ""), 1);
     let mut lost = 0;
     for record in &trace.records {
         if let Fact::RequestsLost { pod: Some(pod), count, .. } = record.fact {
@@ -101,7 +94,7 @@ fn abrupt_ingress_exit_loses_requests_despite_a_graceful_backend() {
         }
     }
     assert!(lost > 0);
-    assert_eq!(lost, finished.outcome.requests.lost);
+    assert_eq!(lost, outcome.requests.lost);
 }
 
 /// Source: ingress-nginx `--sync-rate-limit` 0.3 allows one sync every 3.3 s, while Envoy is updated immediately.
@@ -112,8 +105,7 @@ fn slower_ingress_sync_loses_more_requests_to_an_abrupt_backend() {
     let of = |router: &str| {
         let text =
             scenario::resolved(&ingress_scenario("envoy", "web", ABRUPT_EXIT_TOML, GRACEFUL_SHUTDOWN, "")).to_owned();
-        let overrides = [format!("app.front.router={}", once(router))];
-        let scenario = scenario::parse("lag", &text, &overrides, None).unwrap_or_else(|refused| panic!("{refused}"));
+        let scenario = parse("lag", &text, &[&format!("app.front.router={}", once(router))]);
         (1..=4).map(|seed| lost_requests(&scenario, seed)).sum::<u64>()
     };
     let (nginx, envoy) = (of("nginx"), of("envoy"));
@@ -165,8 +157,7 @@ fn event_count_is_independent_of_the_request_rate_behind_an_ingress() {
     let events = |rps: &str| {
         let text =
             scenario::resolved(&ingress_scenario("nginx", "web", GRACEFUL_SHUTDOWN, GRACEFUL_SHUTDOWN, "")).to_owned();
-        let overrides = [format!("app.web.traffic.users.rps={rps}")];
-        let scenario = scenario::parse("rate", &text, &overrides, None).unwrap_or_else(|refused| panic!("{refused}"));
+        let scenario = parse("rate", &text, &[&format!("app.web.traffic.users.rps={rps}")]);
         run(&scenario, 1).events
     };
     assert_eq!(events("10"), events("100000"));

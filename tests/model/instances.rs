@@ -1,14 +1,14 @@
 //! How upgrade tools and autoscalers handle instances that cannot be launched, fail, or never join the cluster.
 
 use rollproof::observe::trace::Trace;
-use rollproof::scenario::{self, Scenario};
-use rollproof::sim::outcome::{Outcome, UpgradeResult};
+use rollproof::scenario::Scenario;
+use rollproof::sim::outcome::UpgradeResult;
 use rollproof::world::fact::{Fact, LaunchFailure};
 use rollproof::world::ids::NodeId;
 use rollproof::world::spec::ScaleIn;
 use rollproof::world::store::NodeReady;
 
-use crate::common::{assert_conserved, finished};
+use crate::common::{fault_toml, parse, run_traced};
 
 /// A scenario with three control-plane nodes, three workers in three zones and a three-replica workload. `extra_toml`
 /// is further TOML.
@@ -39,20 +39,7 @@ fn base_scenario(strategy: &str, extra_toml: &str) -> Scenario {
         {extra_toml}
         "#
     );
-    match scenario::parse("machines.toml", &text, &[], None) {
-        Ok(scenario) => scenario,
-        Err(refused) => panic!("{refused}"),
-    }
-}
-
-fn fault_table(kind: &str, extra_toml: &str) -> String {
-    format!("[[fault]]\nkind = \"{kind}\"\n{extra_toml}\n")
-}
-
-fn run_traced(scenario: &Scenario, seed: u64) -> (Outcome, Trace) {
-    let run = finished(scenario, seed, true);
-    assert_conserved(&run.outcome);
-    (run.outcome, run.trace.expect("asked for"))
+    parse("machines.toml", &text, &[])
 }
 
 fn refused_launches(trace: &Trace) -> Vec<(f64, LaunchFailure)> {
@@ -85,7 +72,7 @@ fn eks_update_fails_and_keeps_old_nodes_if_the_quota_blocks_the_surge() {
 /// min.
 #[test]
 fn node_group_retries_launches_with_backoff_until_quota_is_available() {
-    let strike = fault_table("quota-refused", "at = \"workers:surge-wait\"\nlasting = \"7m\"");
+    let strike = fault_toml("quota-refused", "at = \"workers:surge-wait\"\nlasting = \"7m\"");
     let (outcome, trace) = run_traced(&base_scenario("eks-managed", &strike), 1);
     assert_eq!(outcome.upgrade.result, UpgradeResult::Completed);
     let mut waits: Vec<f64> = Vec::new();
@@ -101,7 +88,7 @@ fn node_group_retries_launches_with_backoff_until_quota_is_available() {
 /// Source: Amazon EC2 Auto Scaling, "Availability Zone distribution".
 #[test]
 fn an_auto_scaling_group_launches_in_another_zone_and_a_group_of_one_zone_waits() {
-    let strike = fault_table("zone-capacity", "target = \"zone-2\"\nat = \"workers-2:draining\"\nlasting = \"30m\"");
+    let strike = fault_toml("zone-capacity", "target = \"zone-2\"\nat = \"workers-2:draining\"\nlasting = \"30m\"");
     let zone_of_the_last = |scenario: &Scenario| {
         let (outcome, trace) = run_traced(scenario, 3);
         (outcome.upgrade.result, refused_launches(&trace).len(), outcome.upgrade.seconds)
@@ -120,7 +107,7 @@ fn an_auto_scaling_group_launches_in_another_zone_and_a_group_of_one_zone_waits(
 /// Source: Ministry of Justice incident, 2020-08-07: one of three control-plane nodes was not replaced for 40 minutes.
 #[test]
 fn control_plane_node_waits_for_zone_capacity_with_no_etcd_tolerance() {
-    let strike = fault_table("zone-capacity", "target = \"zone-2\"\nat = \"master-2:transition\"\nlasting = \"40m\"");
+    let strike = fault_toml("zone-capacity", "target = \"zone-2\"\nat = \"master-2:transition\"\nlasting = \"40m\"");
     let (outcome, trace) = run_traced(&base_scenario("kops-1.15", &strike), 1);
     assert!(refused_launches(&trace).iter().all(|(_, why)| *why == LaunchFailure::Zone));
     let etcd = outcome.etcd.expect("kops shows its etcd");
@@ -132,7 +119,7 @@ fn instances_with_a_bad_image_never_become_ready_nodes() {
     let image = |effect: &str| {
         let more =
             format!("target = \"workers\"\nat = \"workers:surge-wait\"\nlasting = \"never\"\neffect = \"{effect}\"");
-        run_traced(&base_scenario("eks-managed", &fault_table("bad-image", &more)), 1)
+        run_traced(&base_scenario("eks-managed", &fault_toml("bad-image", &more)), 1)
     };
     for (effect, up, registers) in
         [("never-boots", false, false), ("never-registers", true, false), ("never-ready", true, true)]
@@ -155,7 +142,7 @@ fn node_group_replaces_unbooted_instances_but_keeps_unregistered_ones() {
     let launches = |effect: &str| {
         let more =
             format!("target = \"workers\"\nat = \"workers:surge-wait\"\nlasting = \"never\"\neffect = \"{effect}\"");
-        let mut scenario = base_scenario("eks-managed", &fault_table("bad-image", &more));
+        let mut scenario = base_scenario("eks-managed", &fault_toml("bad-image", &more));
         let spec = std::sync::Arc::make_mut(&mut scenario.spec);
         let workers = spec.pools.ids().next().expect("a pool");
         spec.pools[workers].group.health_check = rollproof::world::spec::HealthCheckKind::Boot;
@@ -169,7 +156,7 @@ fn node_group_replaces_unbooted_instances_but_keeps_unregistered_ones() {
 fn hung_reboot_stalls_kured_until_the_node_recovers() {
     let reboots = |lasting: &str| {
         let more = format!("target = \"workers-1\"\nat = \"workers-1:draining\"\nlasting = \"{lasting}\"");
-        run_traced(&base_scenario("kured", &fault_table("reboot-never-returns", &more)), 1).0
+        run_traced(&base_scenario("kured", &fault_toml("reboot-never-returns", &more)), 1).0
     };
     assert_eq!(reboots("20m").upgrade.result, UpgradeResult::Completed);
     let never = reboots("never");
@@ -180,7 +167,7 @@ fn hung_reboot_stalls_kured_until_the_node_recovers() {
 #[test]
 fn a_kubelet_that_does_not_start_leaves_its_pods_serving_until_they_are_evicted() {
     let more = "target = \"workers-1\"\nat = \"2m\"\nlasting = \"2m\"";
-    let (outcome, trace) = run_traced(&base_scenario("none", &fault_table("kubelet-start-failure", more)), 1);
+    let (outcome, trace) = run_traced(&base_scenario("none", &fault_toml("kubelet-start-failure", more)), 1);
     let ready: Vec<(f64, NodeReady)> = trace
         .records
         .iter()
@@ -198,7 +185,7 @@ fn a_kubelet_that_does_not_start_leaves_its_pods_serving_until_they_are_evicted(
 #[test]
 fn flapping_node_alternates_between_unknown_and_ready() {
     let more = "target = \"workers-1\"\nat = \"2m\"\nlasting = \"6m\"\ndown = \"70s\"\nup = \"50s\"";
-    let (_, trace) = run_traced(&base_scenario("none", &fault_table("node-flapping", more)), 1);
+    let (_, trace) = run_traced(&base_scenario("none", &fault_toml("node-flapping", more)), 1);
     let turns: Vec<NodeReady> = trace
         .records
         .iter()
@@ -219,19 +206,19 @@ fn a_slow_node_drains_more_slowly_by_its_factor() {
         step.end_s.expect("it ends") - step.start_s
     };
     let more = "target = \"workers-1\"\nat = \"10s\"\nlasting = \"never\"\nfactor = 20";
-    let (plain, slow) = (drained(""), drained(&fault_table("slow-node", more)));
+    let (plain, slow) = (drained(""), drained(&fault_toml("slow-node", more)));
     assert!(slow > plain + 1.0, "{plain} {slow}");
 }
 
 #[test]
 fn eks_fails_if_no_surge_node_lands_in_an_old_nodes_zone() {
-    let strike = fault_table("zone-capacity", "target = \"zone-1\"\nat = \"workers:surge-wait\"\nlasting = \"never\"");
+    let strike = fault_toml("zone-capacity", "target = \"zone-1\"\nat = \"workers:surge-wait\"\nlasting = \"never\"");
     let scenario = base_scenario("eks-managed", &strike);
-    let run = finished(&scenario, 1, true);
+    let (outcome, trace) = run_traced(&scenario, 1);
     // All six surge nodes land in zones 2 and 3, while EKS waits for a new node in zone 1.
-    let blocker = run.outcome.upgrade.blocker.expect("it fails");
+    let blocker = outcome.upgrade.blocker.expect("it fails");
     assert!(blocker.contains("no new node is ready in zone 1"), "{blocker}");
-    assert_eq!(launched_workers(&run.trace.expect("asked for")).len(), 6);
+    assert_eq!(launched_workers(&trace).len(), 6);
 }
 
 /// Source: Amazon EC2 Auto Scaling termination policies. EKS scales the group down step by step.
@@ -442,7 +429,7 @@ fn a_new_node_is_ready_once_its_network_plugins_pod_has_started_there() {
 /// group's upgrade failed, and the old nodes kept running.
 #[test]
 fn nodes_that_cannot_pull_the_cni_image_stay_not_ready_and_fail_the_upgrade() {
-    let strike = fault_table("registry-down", "at = \"workers-1:transition\"\nlasting = \"never\"");
+    let strike = fault_toml("registry-down", "at = \"workers-1:transition\"\nlasting = \"never\"");
     let (stops, trace) = run_traced(&base_scenario("kops", &format!("{CNI_DAEMON_SET}{strike}")), 1);
     assert_eq!(stops.upgrade.result, UpgradeResult::Failed, "{:?}", stops.upgrade);
     let ready: Vec<bool> = launched_workers(&trace).iter().map(|node| ready_at(&trace, *node).is_some()).collect();
@@ -461,7 +448,7 @@ fn nodes_that_cannot_pull_the_cni_image_stay_not_ready_and_fail_the_upgrade() {
 /// Source: kubelet: creating a pod sandbox fails without a CNI plugin, and is retried after `backOffPeriod`, 10 s.
 #[test]
 fn cni_outage_delays_new_sandboxes_but_not_running_pods() {
-    let crashes = fault_table("image-crash-loop", "target = \"cni\"\nat = \"55s\"\nlasting = \"5m\"");
+    let crashes = fault_toml("image-crash-loop", "target = \"cni\"\nat = \"55s\"\nlasting = \"5m\"");
     let batch = "[app.batch]\nreplicas = 6\nrestart_at = \"65s\"\nreadiness = { period = \"2s\" }\n";
     let users = "[app.web.traffic.new]\nfrom = \"pool:workers\"\nconnections = \"new\"\nrps = 50\n";
     let rolls = format!("restart_at = \"1m\"\nrollout = {{ max_unavailable = 6 }}\n{batch}{users}{crashes}");

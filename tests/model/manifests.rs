@@ -2,12 +2,12 @@
 //! volumes.
 
 use rollproof::prove::checks::all;
-use rollproof::scenario::{self, Scenario, resolved, schema};
+use rollproof::scenario::{Scenario, resolved, schema};
 use rollproof::sim::FinishedRun;
 use rollproof::sim::outcome::UpgradeResult;
 use rollproof::world::fact::Fact;
 
-use crate::common::finished;
+use crate::common::{finished, parse, run, try_parse};
 
 /// A scenario with three node pools of two workers each, these workloads, and no upgrade.
 fn three_pool_scenario(apps_toml: &str, overrides: &[&str]) -> Scenario {
@@ -37,8 +37,7 @@ name = \"none\"
 horizon = \"2h\"
 tail = \"10s\"
 ";
-    let overrides: Vec<String> = overrides.iter().map(|&text| text.to_owned()).collect();
-    scenario::parse("manifests.toml", &format!("{head}{apps}"), &overrides, None).map_err(|refused| refused.to_string())
+    try_parse("manifests.toml", &format!("{head}{apps}"), overrides).map_err(|refused| refused.to_string())
 }
 
 /// Overrides for a kOps upgrade that replaces the workers one at a time.
@@ -184,7 +183,7 @@ fn bare_pods_stop_a_kubeadm_drain_without_force_but_not_kops() {
     let upgrade = |strategy: &str| {
         let strategy = format!("strategy={{ {strategy} }}");
         let plan = three_pool_scenario(BARE_PODS_TOML, &["cluster.version.to=\"1.29.5\"", &strategy]);
-        (finished(&plan, 1, false).outcome, all(&plan))
+        (run(&plan, 1), all(&plan))
     };
     let (by_the_book, found) = upgrade("name = \"kubeadm\"");
     let why = by_the_book.upgrade.blocker.unwrap_or_default();
@@ -357,7 +356,7 @@ fn local_volume_round_trips_and_is_flagged_by_static_checks() {
 /// Asserts that the resolved scenario parses to the same spec and conforms to the JSON Schema.
 fn assert_reads_back(scenario: &Scenario) {
     let text = resolved(scenario);
-    let again = scenario::parse("again.toml", text, &[], None).unwrap_or_else(|refused| panic!("{refused}\n{text}"));
+    let again = parse("again.toml", text, &[]);
     assert_eq!(again.spec, scenario.spec);
     let (schema, json) = (schema(), toml::from_str(text).expect("it is TOML"));
     assert_eq!(crate::schema_checker::mismatch(&schema, &schema, &json), None);

@@ -2,20 +2,16 @@
 //! to the outcome of the upgrade.
 
 use rollproof::import::{Imported, InputFiles, Options, import};
-use rollproof::scenario::{self, Scenario};
+use rollproof::scenario::Scenario;
 use rollproof::sim::Outcome;
 use rollproof::sim::outcome::{UpgradeResult, Verdict};
 
-use crate::common::{assert_conserved, load, run};
-
-fn object_yaml(api_version: &str, kind: &str, metadata: &str, extra_fields: &str) -> String {
-    format!("---\n{{apiVersion: {api_version}, kind: {kind}, metadata: {{{metadata}}}, {extra_fields}}}\n")
-}
+use crate::common::{flow_style_manifest, load, parse, run};
 
 fn nodes_yaml(count: u32) -> String {
     let status = "status: {allocatable: {cpu: '8', memory: 32Gi, pods: '110'}, nodeInfo: {kubeletVersion: v1.33.4}}";
     let metadata = |index| format!("name: n{index}, labels: {{kubernetes.io/hostname: n{index}}}");
-    (1..=count).map(|index| object_yaml("v1", "Node", &metadata(index), status)).collect()
+    (1..=count).map(|index| flow_style_manifest("v1", "Node", &metadata(index), status)).collect()
 }
 
 /// Three replicas with a preStop sleep and a Service, and with these further fields in the container.
@@ -25,13 +21,18 @@ fn workload_yaml(kind: &str, name: &str, container_fields: &str) -> String {
     let pod =
         format!("{{metadata: {{labels: {labels}}}, spec: {{containers: [{{name: a, {hook}, {container_fields}}}]}}}}");
     let spec = format!("spec: {{replicas: 3, selector: {{matchLabels: {labels}}}, template: {pod}}}");
-    object_yaml("apps/v1", kind, &metadata, &spec)
-        + &object_yaml("v1", "Service", &metadata, &format!("spec: {{selector: {labels}, ports: [{{port: 80}}]}}"))
+    flow_style_manifest("apps/v1", kind, &metadata, &spec)
+        + &flow_style_manifest(
+            "v1",
+            "Service",
+            &metadata,
+            &format!("spec: {{selector: {labels}, ports: [{{port: 80}}]}}"),
+        )
 }
 
 fn pdb_yaml(name: &str, limit: &str) -> String {
     let spec = format!("spec: {{{limit}, selector: {{matchLabels: {{app: {name}}}}}}}");
-    object_yaml("policy/v1", "PodDisruptionBudget", &format!("name: {name}"), &spec)
+    flow_style_manifest("policy/v1", "PodDisruptionBudget", &format!("name: {name}"), &spec)
 }
 
 /// A Deployment that survives drains and calls `address`.
@@ -53,13 +54,11 @@ fn import_for_kubeadm(files: &InputFiles) -> Imported {
 
 fn imported_scenario(files: &InputFiles) -> Scenario {
     let text = import_for_kubeadm(files).scenario;
-    scenario::parse("imported.toml", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}\n{text}"))
+    parse("imported.toml", &text, &[])
 }
 
 fn simulate(manifests: &str) -> Outcome {
-    let outcome = run(&imported_scenario(&manifest_files(manifests)), 1);
-    assert_conserved(&outcome);
-    outcome
+    run(&imported_scenario(&manifest_files(manifests)), 1)
 }
 
 fn quorum_breaks(outcome: &Outcome) -> u64 {
@@ -70,7 +69,7 @@ fn quorum_breaks(outcome: &Outcome) -> u64 {
 fn postgres_cluster_yaml(spec: &str) -> String {
     nodes_yaml(3)
         + &client_deployment_yaml("db-rw:5432")
-        + &object_yaml("postgresql.cnpg.io/v1", "Cluster", "name: db", &format!("spec: {spec}"))
+        + &flow_style_manifest("postgresql.cnpg.io/v1", "Cluster", "name: db", &format!("spec: {spec}"))
 }
 
 fn kafka_cluster_yaml(brokers: u32, settings: &str) -> String {
@@ -78,13 +77,18 @@ fn kafka_cluster_yaml(brokers: u32, settings: &str) -> String {
     let pool = format!("spec: {{replicas: {brokers}, roles: [broker, controller]}}");
     nodes_yaml(brokers)
         + &client_deployment_yaml("bus-kafka-bootstrap:9092")
-        + &object_yaml(
+        + &flow_style_manifest(
             "kafka.strimzi.io/v1",
             "Kafka",
             "name: bus",
             &format!("spec: {{kafka: {{{config}, {settings}}}}}"),
         )
-        + &object_yaml("kafka.strimzi.io/v1", "KafkaNodePool", "name: main, labels: {strimzi.io/cluster: bus}", &pool)
+        + &flow_style_manifest(
+            "kafka.strimzi.io/v1",
+            "KafkaNodePool",
+            "name: main, labels: {strimzi.io/cluster: bus}",
+            &pool,
+        )
 }
 
 #[test]
@@ -127,7 +131,7 @@ fn a_denied_eviction_fails_a_drain_that_does_not_retry() {
                        rules: [{operations: [CREATE], resources: [pods/eviction], apiGroups: ['']}]}]";
         let manifests = kafka_cluster_yaml(3, "")
             + &workload_yaml("Deployment", "cleaner", &format!("image: 'quay.io/strimzi/drain-cleaner:1.4.0', {env}"))
-            + &object_yaml(
+            + &flow_style_manifest(
                 "admissionregistration.k8s.io/v1",
                 "ValidatingWebhookConfiguration",
                 "name: cleaner",
@@ -135,7 +139,7 @@ fn a_denied_eviction_fails_a_drain_that_does_not_retry() {
             );
         let options = Options { strategy: Some("aks-rolling".to_owned()), ..Options::default() };
         let text = import(&manifest_files(&manifests), &options).expect("it imports").scenario;
-        run(&scenario::parse("imported.toml", &text, &[], None).expect("it loads"), 1).upgrade.result
+        run(&parse("imported.toml", &text, &[]), 1).upgrade.result
     };
     assert_eq!((upgrade(true), upgrade(false)), (UpgradeResult::Failed, UpgradeResult::Completed));
 }
@@ -148,10 +152,15 @@ fn longhorn_releases_a_cordoned_node_unless_it_has_the_last_copy() {
                        template: {metadata: {labels: {app: manager}}, spec: {containers: [{name: a, image: a}]}}}";
         let manifests = nodes_yaml(3)
             + &client_deployment_yaml("")
-            + &object_yaml("storage.k8s.io/v1", "StorageClass", "name: disks", &class)
-            + &object_yaml("v1", "PersistentVolumeClaim", "name: data", "spec: {storageClassName: disks}")
-            + &object_yaml("apps/v1", "DaemonSet", "name: longhorn-manager", manager)
-            + &object_yaml("longhorn.io/v1beta2", "Setting", "name: node-drain-policy", &format!("value: {policy}"));
+            + &flow_style_manifest("storage.k8s.io/v1", "StorageClass", "name: disks", &class)
+            + &flow_style_manifest("v1", "PersistentVolumeClaim", "name: data", "spec: {storageClassName: disks}")
+            + &flow_style_manifest("apps/v1", "DaemonSet", "name: longhorn-manager", manager)
+            + &flow_style_manifest(
+                "longhorn.io/v1beta2",
+                "Setting",
+                "name: node-drain-policy",
+                &format!("value: {policy}"),
+            );
         simulate(&manifests).upgrade.result
     };
     assert_eq!(upgrade(3, "block-if-contains-last-replica"), UpgradeResult::Completed);
@@ -179,7 +188,7 @@ fn a_service_that_selects_the_leader_has_no_endpoint_during_a_failover() {
     assert_eq!(simulate(&manifests).verdict, Verdict::Holds);
     let outcome = simulate(
         &(manifests
-            + &object_yaml("v1", "Service", "name: locks-leader", service)
+            + &flow_style_manifest("v1", "Service", "name: locks-leader", service)
             + &client_deployment_yaml("locks-leader:80")),
     );
     assert!(outcome.applications["locks"].no_leader_s > 0.0 && outcome.verdict == Verdict::Refuted);
@@ -190,9 +199,9 @@ fn operators_that_wait_for_recovery_keep_the_quorum() {
     let elasticsearch = "spec: {nodeSets: [{name: all, count: 3}]}";
     let ceph = "spec: {mon: {count: 3}, disruptionManagement: {managePodBudgets: true}, storage: {useAllNodes: true}}";
     for resource in [
-        object_yaml("elasticsearch.k8s.elastic.co/v1", "Elasticsearch", "name: logs", elasticsearch),
-        object_yaml("ceph.rook.io/v1", "CephCluster", "name: ceph", ceph),
-        object_yaml("rabbitmq.com/v1beta1", "RabbitmqCluster", "name: queue", "spec: {replicas: 3}"),
+        flow_style_manifest("elasticsearch.k8s.elastic.co/v1", "Elasticsearch", "name: logs", elasticsearch),
+        flow_style_manifest("ceph.rook.io/v1", "CephCluster", "name: ceph", ceph),
+        flow_style_manifest("rabbitmq.com/v1beta1", "RabbitmqCluster", "name: queue", "spec: {replicas: 3}"),
     ] {
         let outcome = simulate(&(nodes_yaml(4) + &resource));
         assert_eq!((quorum_breaks(&outcome), outcome.upgrade.result), (0, UpgradeResult::Completed), "{resource}");
@@ -201,7 +210,7 @@ fn operators_that_wait_for_recovery_keep_the_quorum() {
 
 #[test]
 fn every_shipped_profile_is_valid_and_names_its_sources() {
-    let directory = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("src/import/profiles/shipped");
+    let directory = crate::common::repository_root().join("src/import/profiles/shipped");
     for entry in std::fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         let text = std::fs::read_to_string(&path).unwrap();
@@ -241,7 +250,6 @@ fn quorum_is_lost_exactly_when_no_pdb_separates_two_simultaneous_drains() {
     for seed in 0..25 {
         for (scenario, breaks) in [(&unprotected, 1), (&protected, 0)] {
             let outcome = run(scenario, seed);
-            assert_conserved(&outcome);
             let figures = &outcome.applications["etcd"];
             assert_eq!((figures.quorum_breaks, figures.quorum_lost_s > 0.0), (breaks, breaks > 0), "seed {seed}");
             assert_eq!(figures.min_margin.map(|margin| margin < 0), Some(breaks > 0), "seed {seed}");

@@ -6,7 +6,7 @@ use rollproof::scenario;
 use rollproof::sim::outcome::{Outcome, UpgradeResult, Verdict};
 use rollproof::strategy::{CATALOG, TargetVersionUse};
 
-use crate::common::{finished, run};
+use crate::common::{self, finished, run};
 use crate::end_state::{load, outcome, parse};
 
 /// Seven workers in three zones. A surge of seven puts two more nodes in the first zone than in the others.
@@ -188,7 +188,7 @@ fn a_custom_worker_plan_passes_on_a_managed_control_plane_across_versions() {
     for provider in ["eks", "aks", "true"] {
         let managed = format!("cluster.control_plane.managed={provider}");
         let scenario = load("plan", &[stage, &managed, "cluster.version.from=1.33.0", "strategy.hops=each-minor"]);
-        let again = scenario::parse("test.toml", scenario::resolved(&scenario), &[], None).expect("it reads back");
+        let again = common::parse("test.toml", scenario::resolved(&scenario), &[]);
         let outcome = run(&scenario, 1);
         assert_eq!((outcome.verdict, outcome.peak_extra_nodes), (Verdict::Holds, 6), "{:?}", outcome.reasons);
         assert_eq!(run(&again, 1).digest, outcome.digest, "{provider}");

@@ -5,14 +5,14 @@
 use std::collections::BTreeMap;
 
 use rollproof::observe::trace::Trace;
-use rollproof::scenario::{self, Scenario};
+use rollproof::scenario::Scenario;
 use rollproof::sim::Outcome;
 use rollproof::sim::outcome::ProbeFigures;
 use rollproof::world::fact::Fact;
 use rollproof::world::ids::MasterId;
 use rollproof::world::store::ApiError;
 
-use crate::common::{finished, load};
+use crate::common::{finished, load, parse, run_traced, trace_of};
 
 /// When the fault of these scenarios is injected, in seconds.
 const FAULT_TIME_S: f64 = 20.0;
@@ -57,10 +57,7 @@ lasting = "never"
 {servers}
 "#
     );
-    match scenario::parse("leader-stops", &text, &[], None) {
-        Ok(scenario) => scenario,
-        Err(refused) => panic!("{refused}"),
-    }
+    parse("leader-stops", &text, &[])
 }
 
 /// The etcd version of the measured cluster, which has no pre-vote.
@@ -70,10 +67,9 @@ const ETCD_VERSION_WITH_PRE_VOTE: &str = r#"version = { from = "3.5.16", to = "3
 
 /// The probe results of the etcd members that were not stopped.
 fn surviving_member_probes(scenario: &Scenario, seed: u64) -> Vec<ProbeFigures> {
-    let run = finished(scenario, seed, true);
-    let trace = run.trace.expect("it was asked for");
+    let (outcome, trace) = run_traced(scenario, seed);
     let stopped = first_stopped_etcd_member(&trace);
-    let puts = &run.outcome.probes["puts"];
+    let puts = &outcome.probes["puts"];
     let survive = puts.iter().filter(|(label, _)| **label != format!("master-{}", stopped.0 + 1));
     survive.map(|(_, figures)| figures.clone()).collect()
 }
@@ -135,8 +131,7 @@ fn sigterm_of_the_etcd_leader_fails_at_most_two_puts_per_member() {
 #[test]
 fn api_server_watches_delay_etcd_leadership_transfer_by_seven_seconds() {
     let hands_over = |api| {
-        let run = finished(&leader_stop_scenario(3, "term", api, ETCD_VERSION_WITHOUT_PRE_VOTE), 3, true);
-        let trace = run.trace.expect("it was asked for");
+        let trace = trace_of(&leader_stop_scenario(3, "term", api, ETCD_VERSION_WITHOUT_PRE_VOTE), 3);
         let leads = |fact: &Fact| matches!(fact, Fact::MemberLeads { .. });
         let mut won = trace.records.iter().filter(|record| leads(&record.fact)).map(|record| record.at.secs_f64());
         won.next_back().expect("there is a leader") - FAULT_TIME_S
@@ -179,10 +174,7 @@ fn leaderless_secs_per_seed(
          [[fault]]\nkind = \"etcd-member-stop\"\ntarget = \"etcd-leader\"\nat = \"20s\"\nsignal = \"kill\"\n\
          lasting = \"never\"\n"
     );
-    let scenario = match scenario::parse("gaps", &text, &[], None) {
-        Ok(scenario) => scenario,
-        Err(refused) => panic!("{refused}"),
-    };
+    let scenario = parse("gaps", &text, &[]);
     let gap = |seed| {
         let run = finished(&scenario, seed, false);
         let etcd_toml = run.outcome.etcd.expect("it is seen");
@@ -246,13 +238,8 @@ at = "20s"
 lasting = "never"
 "#
     );
-    let overrides: Vec<String> = extra_overrides.iter().map(|&text| text.to_owned()).collect();
-    let scenario = match scenario::parse("server-stops", &text, &overrides, None) {
-        Ok(scenario) => scenario,
-        Err(refused) => panic!("{refused}"),
-    };
-    let run = finished(&scenario, 1, true);
-    (run.outcome, run.trace.expect("it was asked for"))
+    let scenario = parse("server-stops", &text, extra_overrides);
+    run_traced(&scenario, 1)
 }
 
 /// Each failed write: its send time relative to the fault and its duration, in seconds, and its error.

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
-use std::sync::atomic::AtomicBool;
 
-use rollproof::prove::{ExecOptions, NoJournal, ProveOptions, ask, prove};
+use rollproof::prove::{ExecOptions, ProveOptions, ask, prove};
 use rollproof::scenario::Scenario;
 use rollproof::statistics::sequential::{RateTest, TrialCounts};
+
+use crate::common::exec_options;
 
 #[test]
 fn each_proof_stage_reports_its_name_and_counts_up_to_its_total() {
@@ -27,12 +28,7 @@ fn each_proof_stage_reports_its_name_and_counts_up_to_its_total() {
     let told = |name: &str, done, of| {
         heard.lock().expect("nobody panics").entry(name.to_owned()).or_default().push((done, of));
     };
-    let stop = AtomicBool::new(false);
-    let proof = prove(
-        &plan,
-        &ask,
-        &mut ExecOptions { jobs: 2, progress: &told, stop: &stop, over: &|| false, journal: &mut NoJournal },
-    );
+    let proof = prove(&plan, &ask, &mut ExecOptions { progress: &told, ..exec_options(2) });
     let proof = proof.expect("a proof");
     let runs: u64 = proof.stages.iter().map(|stage| stage.tally.runs).sum();
     assert_eq!(proof.finding, format!("no invariant was violated in {runs} runs with up to 2 injected faults"));

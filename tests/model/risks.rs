@@ -1,26 +1,19 @@
 //! How proofs classify harm as a flaw or a residual risk, and estimate its probability.
 
-use std::sync::atomic::AtomicBool;
-
 use rollproof::prove::advise::{AdviseOptions, advise};
 use rollproof::prove::certificate::{CertificateFile, CertifiedRisks};
 use rollproof::prove::risk::{FailureRate, HarmMetric};
-use rollproof::prove::{ExecOptions, NoJournal, Proof, ProveOptions, ask, prove};
+use rollproof::prove::{Proof, ProveOptions, ask, prove};
 use rollproof::scenario::{self, Scenario, shipped};
 use rollproof::sim::outcome::Verdict;
 use rollproof::statistics::binomial::clopper_pearson;
 
-use crate::common::run;
+use crate::common::{exec_options, owned_strings, parse, run};
 
 fn fault_tolerant_scenario(strategy: &str, overrides: &[&str]) -> Scenario {
-    let overrides: Vec<String> = overrides.iter().map(|set| (*set).to_owned()).collect();
+    let overrides = owned_strings(overrides);
     let text = shipped::find("fault-tolerant").map_or("", |shipped| shipped.text);
     scenario::parse("tolerant.toml", text, &overrides, Some(strategy)).unwrap_or_else(|refused| panic!("{refused}"))
-}
-
-fn with_search_context<T>(call: impl FnOnce(&mut ExecOptions<'_>) -> T) -> T {
-    let stop = AtomicBool::new(false);
-    call(&mut ExecOptions { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal })
 }
 
 fn proof_request_for_fault_kind(kind: &str) -> ProveOptions {
@@ -29,7 +22,7 @@ fn proof_request_for_fault_kind(kind: &str) -> ProveOptions {
 }
 
 fn run_proof(plan: &Scenario, request: &ProveOptions) -> Proof {
-    with_search_context(|work| prove(plan, request, work)).unwrap_or_else(|failed| panic!("{failed}"))
+    prove(plan, request, &mut exec_options(2)).unwrap_or_else(|failed| panic!("{failed}"))
 }
 
 #[test]
@@ -68,7 +61,7 @@ fn one_pod_crash_refutes_two_replicas_and_a_third_is_the_tested_fix() {
     let fix = flaw.fix.as_ref().unwrap();
     assert!(fix.tested && fix.set.contains(&"app.web.replicas=3".to_owned()), "{fix:?}");
     let found = proof.counterexample.unwrap();
-    let replay = scenario::parse("replay.toml", &found.scenario, &[], None).unwrap();
+    let replay = parse("replay.toml", &found.scenario, &[]);
     assert_eq!(run(&replay, found.seed).verdict, Verdict::Refuted);
 }
 
@@ -119,10 +112,10 @@ fn estimated_chance_of_harm_agrees_with_random_runs_at_a_high_failure_rate() {
 #[test]
 fn advice_with_one_fault_adds_control_plane_nodes() {
     let text = "schema = 1\ncluster.version = { from = '1.35.4', to = '1.36.2' }\nstrategy.name = 'kops'\n";
-    let plan = scenario::parse("three.toml", text, &[], None).unwrap();
+    let plan = parse("three.toml", text, &[]);
     let mut question = AdviseOptions::default();
     (question.seeds, question.faults) = (4, 1);
-    let advice = with_search_context(|work| advise(&plan, &question, work)).unwrap();
+    let advice = advise(&plan, &question, &mut exec_options(2)).unwrap();
     let changes: Vec<_> = advice.changes.iter().map(|change| (&*change.path, &*change.value)).collect();
     assert_eq!((advice.verdict, changes), (Verdict::Holds, vec![("cluster.control_plane.replicas", "5")]));
 }

@@ -1,12 +1,12 @@
 //! Rollouts and drains of Deployments, StatefulSets and DaemonSets. Each test cites its source.
 
-use rollproof::scenario::{self, Scenario};
+use rollproof::scenario::Scenario;
 use rollproof::sim::FinishedRun;
 use rollproof::sim::outcome::{UpgradeResult, Verdict};
 use rollproof::world::fact::Fact;
 use rollproof::world::ids::PodId;
 
-use crate::common::{assert_conserved, finished, load, run};
+use crate::common::{finished, load, parse, run};
 
 /// A scenario with three workers in three zones, a client node, these workloads, and no upgrade.
 fn scenario_with_apps(apps: &str, overrides: &[&str]) -> Scenario {
@@ -32,11 +32,7 @@ name = \"none\"
 horizon = \"20m\"
 tail = \"10s\"
 ";
-    let overrides: Vec<String> = overrides.iter().map(|&text| text.to_owned()).collect();
-    match scenario::parse("rollouts.toml", &format!("{head}{apps}"), &overrides, None) {
-        Ok(scenario) => scenario,
-        Err(refused) => panic!("{refused}"),
-    }
+    parse("rollouts.toml", &format!("{head}{apps}"), overrides)
 }
 
 const WEB_DEPLOYMENT_TOML: &str = "\
@@ -105,7 +101,6 @@ fn recreate_strategy_creates_new_pods_only_after_all_old_ones_are_gone() {
     assert!(gone.iter().all(|gone| created.iter().all(|created| gone <= created)), "{story:?}");
     assert_eq!(min_ready_pods(&finished, "web"), 0);
     assert!(finished.outcome.requests.lost > 0, "nobody is there");
-    assert_conserved(&finished.outcome);
 }
 
 /// Source: kubernetes `rolling.go`. No request is lost if the preStop hook outlasts endpoint propagation.

@@ -10,7 +10,7 @@ use rollproof::sim::outcome::UpgradeResult;
 use rollproof::world::fact::{Fact, LossCause};
 use rollproof::world::store::{ApiError, Component, Endpoint, NodeReady};
 
-use crate::common::{assert_conserved, finished};
+use crate::common::{owned_strings, run_traced};
 
 /// When the first fault of these scenarios is injected, in seconds.
 const FAULT_TIME_S: f64 = 60.0;
@@ -66,11 +66,7 @@ fn fault_table(kind: &str, target: &str, at: &str, extra_toml: &str) -> String {
 }
 
 fn parse_scenario(text: &str, overrides: &[&str], strategy: Option<&str>) -> Scenario {
-    let overrides: Vec<String> = overrides.iter().map(|&text| text.to_owned()).collect();
-    match scenario::parse("sanity", text, &overrides, strategy) {
-        Ok(scenario) => scenario,
-        Err(refused) => panic!("{refused}"),
-    }
+    scenario::parse("sanity", text, &owned_strings(overrides), strategy).unwrap_or_else(|refused| panic!("{refused}"))
 }
 
 struct TracedRun {
@@ -80,9 +76,8 @@ struct TracedRun {
 
 impl TracedRun {
     fn simulate(scenario: &Scenario, seed: u64) -> TracedRun {
-        let finished = finished(scenario, seed, true);
-        assert_conserved(&finished.outcome);
-        TracedRun { outcome: finished.outcome, trace: finished.trace.expect("it was asked for") }
+        let (outcome, trace) = run_traced(scenario, seed);
+        TracedRun { outcome, trace }
     }
 
     /// The times of the trace events that match `wanted`, in seconds after the first fault.

@@ -4,7 +4,7 @@ use rollproof::scenario::{self, Scenario};
 use rollproof::sim::Outcome;
 use rollproof::sim::outcome::UpgradeResult;
 
-use crate::common::run;
+use crate::common::{parse, run};
 
 /// Three workers that are drained in place. `b` and `c` share a zone and a rack.
 const BASE_SCENARIO_TOML: &str = r#"
@@ -25,7 +25,7 @@ nodes = [
 "#;
 
 fn parse_scenario(text: &str) -> Scenario {
-    scenario::parse("test.toml", text, &[], None).unwrap_or_else(|refused| panic!("{refused}"))
+    parse("test.toml", text, &[])
 }
 
 fn upgrade_outcome(apps_toml: &str) -> Outcome {

@@ -1,10 +1,10 @@
 //! When many Services change at once, the controller's rate limit of 20 writes per second delays their endpoint
 //! updates.
 
-use rollproof::scenario::{self, Scenario};
+use rollproof::scenario::Scenario;
 use rollproof::sim::outcome::Verdict;
 
-use crate::common::run;
+use crate::common::{parse, run};
 
 /// 120 Services whose nodes are all drained together, so updating every Service once takes 6 s.
 fn scenario_with_120_services(pre_stop: &str) -> Scenario {
@@ -21,7 +21,7 @@ fn scenario_with_120_services(pre_stop: &str) -> Scenario {
          [strategy]\nname = \"kops\"\nmax_surge = \"100%\"\n{}",
         (0..120).map(app).collect::<String>()
     );
-    scenario::parse("services.toml", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"))
+    parse("services.toml", &text, &[])
 }
 
 /// The EndpointSlice controller queues Services, not writes, and writes a Service's latest state when it is dequeued.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use rollproof::sim::Outcome;
 use rollproof::sim::outcome::{UpgradeResult, Verdict};
 
-use crate::common::{assert_conserved, load, path, run};
+use crate::common::{load, load_with_strategy, run, scenario_names_on_disk};
 
 /// Seeds that each scenario runs with.
 const SEED_RANGE: std::ops::RangeInclusive<u64> = 1..=10;
@@ -13,12 +13,7 @@ const SEED_RANGE: std::ops::RangeInclusive<u64> = 1..=10;
 /// Runs a shipped scenario with overrides on all seeds, and checks the request accounting of each run.
 fn run_shipped_on_all_seeds(name: &str, overrides: &[&str]) -> Vec<Outcome> {
     let scenario = load(name, overrides);
-    let outcome = |seed| {
-        let outcome = run(&scenario, seed);
-        assert_conserved(&outcome);
-        outcome
-    };
-    SEED_RANGE.map(outcome).collect()
+    SEED_RANGE.map(|seed| run(&scenario, seed)).collect()
 }
 
 /// The invariants that a run violated.
@@ -39,38 +34,17 @@ fn assert_completed(outcomes: &[Outcome]) {
 
 #[test]
 fn each_shipped_scenario_is_tested_here() {
-    let folder = path("x").parent().expect("a folder").to_owned();
-    let entries = std::fs::read_dir(folder).expect("it is there");
-    let names: BTreeSet<String> = entries
-        .map(|entry| entry.expect("it can be read").path())
-        .filter(|file| file.extension().is_some_and(|extension| extension == "toml"))
-        .filter_map(|file| Some(file.file_stem()?.to_str()?.to_owned()))
-        .collect();
     let own = include_str!("shipped.rs");
-    for name in names {
+    for name in scenario_names_on_disk().into_iter().filter(|name| !name.contains('/')) {
         assert!(own.contains(&format!("run_shipped_on_all_seeds(\"{name}\"")), "{name} has no test in this file");
-    }
-}
-
-/// Collects the names of the scenarios under a folder, in the form that `load` takes.
-fn collect_scenario_names(folder: &std::path::Path, prefix: &str, names: &mut BTreeSet<String>) {
-    for entry in std::fs::read_dir(folder).expect("it is there") {
-        let entry = entry.expect("it can be read").path();
-        let name = entry.file_stem().and_then(|stem| stem.to_str()).expect("a name").to_owned();
-        match entry.is_dir() {
-            true if name == "perf" || name == "public" => {}
-            true => collect_scenario_names(&entry, &format!("{prefix}{name}/"), names),
-            false if entry.extension().is_some_and(|extension| extension != "toml") => {}
-            false => drop(names.insert(format!("{prefix}{name}"))),
-        }
     }
 }
 
 /// The blocker must point the reader to a specific object, such as a PodDisruptionBudget, pod or node.
 #[test]
 fn an_upgrade_that_does_not_complete_names_what_it_waits_for() {
-    let mut names = BTreeSet::new();
-    collect_scenario_names(path("x").parent().expect("a folder"), "", &mut names);
+    let mut names = scenario_names_on_disk();
+    names.retain(|name| !name.starts_with("perf/") && !name.starts_with("public/"));
     let mut blocked = 0;
     for name in names {
         let outcome = run(&load(&name, &[]), 1);
@@ -244,8 +218,7 @@ fn blocking_pdb_stalls_the_upgrade_without_request_loss() {
         assert!(outcome.upgrade.blocker.as_ref().is_some_and(|blocker| blocker.contains("PodDisruptionBudget web")));
         assert_eq!((violated_invariants(&outcome), outcome.requests.lost), (BTreeSet::from(["completion"]), 0));
     }
-    let texts = &[];
-    let newer = rollproof::scenario::load(&path("stuck-pdb"), texts, Some("kops")).expect("it loads");
+    let newer = load_with_strategy("stuck-pdb", "kops", &[]);
     let failed = run(&newer, 1);
     assert_eq!((failed.upgrade.result, failed.requests.lost), (UpgradeResult::Failed, 0));
 }

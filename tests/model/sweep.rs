@@ -1,7 +1,8 @@
 //! Runs many seeds of the main shipped scenarios, for `.ci/soak sweeps`.
 
-use crate::common::{assert_conserved, load, run};
 use rollproof::sim::outcome::Verdict;
+
+use crate::common::{load, run};
 
 /// Each scenario, and whether it must hold on every seed. No run of any of them may fail the simulator's self-checks.
 const SCENARIOS_WITH_MUST_HOLD_FLAG: &[(&str, bool)] = &[
@@ -26,7 +27,6 @@ fn no_seed_fails_a_self_check_or_refutes_a_safe_scenario() {
         for seed in 1..=seeds {
             // `run` panics if a self-check fails.
             let outcome = run(&scenario, seed);
-            assert_conserved(&outcome);
             if *holds {
                 assert_eq!(outcome.verdict, Verdict::Holds, "{name}, seed {seed}: {:?}", outcome.reasons);
             }

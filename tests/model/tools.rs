@@ -1,9 +1,9 @@
 //! The behaviour of current upgrade tools. Each test cites the tool's source code or documentation.
 
-use rollproof::scenario::{self, Scenario};
+use rollproof::scenario::Scenario;
 use rollproof::sim::outcome::{Outcome, Step, UpgradeResult, Verdict};
 
-use crate::common::run;
+use crate::common::{parse, run};
 
 /// Three control-plane nodes, two client nodes, and a workload that loses no requests in a drain.
 const BASE_SCENARIO_TOML: &str = r#"
@@ -46,9 +46,8 @@ fn node_pool_toml(name: &str, count: u32) -> String {
 }
 
 fn scenario_from_parts(toml_parts: &[&str], overrides: &[&str]) -> Scenario {
-    let overrides: Vec<String> = overrides.iter().map(|&text| text.to_owned()).collect();
     let text = [&[BASE_SCENARIO_TOML], toml_parts].concat().concat();
-    scenario::parse("tools.toml", &text, &overrides, None).unwrap_or_else(|refused| panic!("{refused}"))
+    parse("tools.toml", &text, overrides)
 }
 
 /// Runs this strategy on one pool of `workers` nodes. `extra_toml` is further TOML.

@@ -9,17 +9,15 @@ use rollproof::world::behaviour::Behaviour;
 use rollproof::world::fact::Fact;
 use rollproof::world::ids::PodId;
 
-use crate::common::{finished, run};
-
-const CLIENT_NODE_POOL_TOML: &str =
-    "[[node_pool]]\nname = \"clients\"\ncount = 2\nupgrade = false\nruns_apps = false\nin_load_balancer = false\n";
+use crate::common::{client_pool_toml, run, run_traced, trace_of};
 
 /// Parses a scenario with three control-plane nodes, three workers, client nodes and these versions, followed by the
 /// TOML in `extra_toml`.
 fn try_upgrade_scenario(from_version: &str, to_version: &str, extra_toml: &str) -> Result<Scenario, String> {
     let text = format!(
         "schema = 1\n[cluster]\nversion = {{ from = \"{from_version}\", to = \"{to_version}\" }}\n\
-         [[node_pool]]\nname = \"workers\"\ncount = 3\nzones = 1\n{CLIENT_NODE_POOL_TOML}{extra_toml}"
+         [[node_pool]]\nname = \"workers\"\ncount = 3\nzones = 1\n{}{extra_toml}",
+        client_pool_toml(2)
     );
     scenario::parse("versions.toml", &text, &[], None).map_err(|refused| refused.to_string())
 }
@@ -45,11 +43,10 @@ fn in_place_kubelet_upgrade_restarts_containers_if_their_hash_changes() {
     let in_place = "[strategy]\nname = \"plan\"\n[[strategy.stage]]\nname = \"workers\"\ngroups = \"workers\"\n\
                     steps = [\"kubelet\", { gate = [\"node-ready\", \"apps\"], every = \"10s\" }]\n";
     for (from, to, restarts) in [("1.30.8", "1.31.4", 4), ("1.32.1", "1.33.1", 0), ("1.15.7", "1.16.3", 4)] {
-        let ran = finished(&upgrade_scenario(from, to, &format!("{GRACEFUL_WORKLOAD}{in_place}")), 1, true);
-        let trace = ran.trace.expect("asked for");
+        let (outcome, trace) = run_traced(&upgrade_scenario(from, to, &format!("{GRACEFUL_WORKLOAD}{in_place}")), 1);
         let found = trace.records.iter().filter(|record| matches!(record.fact, Fact::PodRestarted { .. })).count();
         assert_eq!(found, restarts, "{from} to {to}");
-        assert_eq!(ran.outcome.requests.lost > 0, restarts > 0, "{from} to {to}: no budget applies");
+        assert_eq!(outcome.requests.lost > 0, restarts > 0, "{from} to {to}: no budget applies");
     }
 }
 
@@ -63,7 +60,7 @@ fn up_to_1_19_an_exhausted_pdb_blocks_evicting_a_crash_looping_pod() {
         GRACEFUL_WORKLOAD.replace("replicas = 4", "replicas = 3")
     );
     let goes = |version: &str| {
-        let trace = finished(&upgrade_scenario(version, version, &rest), 1, true).trace.expect("asked for");
+        let trace = trace_of(&upgrade_scenario(version, version, &rest), 1);
         let broken = trace.records.iter().find_map(|record| match record.fact {
             Fact::PodRestarted { pod, .. } => Some(pod),
             _ => None,
@@ -109,8 +106,7 @@ fn terminating_a_node_right_after_its_drain_holds_volumes_for_six_minutes() {
                 [strategy]\nname = \"plan\"\n[[strategy.stage]]\nname = \"workers\"\ngroups = \"workers\"\n\
                 steps = [{ surge = 1 }, \"cordon\", \"drain\", LAST]\n";
     let longest = |last: &str| {
-        let trace =
-            finished(&upgrade_scenario("1.29.1", "1.29.3", &rest.replace("LAST", last)), 1, true).trace.expect("kept");
+        let trace = trace_of(&upgrade_scenario("1.29.1", "1.29.3", &rest.replace("LAST", last)), 1);
         let gone = trace.records.iter().filter(|record| matches!(record.fact, Fact::PodDeleting { .. }));
         let back = gone.filter_map(|record| {
             let at = record.at.secs_f64();
@@ -135,8 +131,7 @@ fn concurrent_deletion_delays_an_endpoint_slice_update_from_1_19() {
         fault(1, "60040ms")
     );
     let lag = |version: &str| {
-        let trace =
-            finished(&upgrade_scenario(version, version, &format!("{slow}{rest}")), 1, true).trace.expect("kept");
+        let trace = trace_of(&upgrade_scenario(version, version, &format!("{slow}{rest}")), 1);
         let (of, from) = (PodId(1), 60.0);
         let deleted = first_event_time(&trace, from, |fact| matches!(fact, Fact::PodDeleting { pod } if *pod == of))
             .expect("it goes");
@@ -173,8 +168,7 @@ fn new_api_server_dies_while_the_old_one_holds_the_port_from_1_24() {
          name = \"by-hand\"\nhalf = \"masters\"\ncommand_time = \"0s\"\n"
     );
     let returned = |version: &str, exit: &str| {
-        let trace =
-            finished(&upgrade_scenario(version, version, &format!("{rest}{exit}")), 1, true).trace.expect("kept");
+        let trace = trace_of(&upgrade_scenario(version, version, &format!("{rest}{exit}")), 1);
         trace.records.iter().filter(|record| matches!(record.fact, Fact::ServerReady { .. })).count()
     };
     assert_eq!([returned("1.23.17", ""), returned("1.24.1", "")], [3, 0]);
@@ -188,8 +182,7 @@ fn stateful_set_pod_moves_off_an_out_of_service_node_from_1_26() {
                 [[fault]]\nkind = \"node-power-off\"\ntarget = \"workers-1\"\nat = \"60s\"\nlasting = \"never\"\n\
                 [strategy]\nname = \"none\"\n[limits]\nhorizon = \"40m\"\n";
     let back = |version: &str, actor: &str| {
-        let trace =
-            finished(&upgrade_scenario(version, version, &format!("{rest}{actor}")), 1, true).trace.expect("kept");
+        let trace = trace_of(&upgrade_scenario(version, version, &format!("{rest}{actor}")), 1);
         first_event_time(&trace, 60.0, |fact| matches!(fact, Fact::PodReady { ready: true, .. }))
     };
     let taint = "[[actor]]\nname = \"out-of-service\"\n";
@@ -206,7 +199,7 @@ fn a_broken_pod_blocks_a_parallel_stateful_set_in_the_first_patches_of_1_35() {
                 [[fault]]\nkind = \"memory-kill\"\ntarget = \"web-1\"\nat = \"30s\"\nlasting = \"never\"\nfills = \"1s\"\n\
                 [strategy]\nname = \"none\"\n[limits]\nhorizon = \"15m\"\n";
     let replaced = |version: &str| {
-        let trace = finished(&upgrade_scenario(version, version, rest), 1, true).trace.expect("kept");
+        let trace = trace_of(&upgrade_scenario(version, version, rest), 1);
         trace.records.iter().filter(|record| matches!(record.fact, Fact::PodDeleting { .. })).count()
     };
     assert_eq!((replaced("1.35.1"), replaced("1.34.2") >= 3, replaced("1.35.4") >= 3), (0, true, true));
@@ -225,7 +218,7 @@ fn kube_proxy_updates_lag_after_etcd_is_leaderless_for_three_timeouts() {
         let rest =
             format!("{GRACEFUL_WORKLOAD}{delete}{faults}[strategy]\nname = \"none\"\n[limits]\nhorizon = \"5m\"\n");
         let lag = |seed| {
-            let trace = finished(&upgrade_scenario("1.30.4", "1.30.4", &rest), seed, true).trace.expect("kept");
+            let trace = trace_of(&upgrade_scenario("1.30.4", "1.30.4", &rest), seed);
             let out = first_event_time(&trace, 70.0, |fact| matches!(fact, Fact::EndpointSet { .. }))?;
             let soon = trace.records.iter().filter(|record| (out..out + 4.0).contains(&record.at.secs_f64()));
             let mut programmed = soon.filter(|record| matches!(record.fact, Fact::RulesProgrammed { .. }));

@@ -3,18 +3,17 @@
 //! Source: `k8s.io/apiserver pkg/admission/plugin/webhook`; kubernetes docs, "Avoiding deadlocks in self-hosted
 //! webhooks".
 
-use rollproof::scenario::{self, Scenario};
+use rollproof::scenario::Scenario;
 use rollproof::sim::outcome::UpgradeResult;
 use rollproof::world::fact::{Fact, LossCause};
 use rollproof::world::store::NodeReady;
 
-use crate::common::{assert_conserved, finished, load, run};
+use crate::common::{load, parse, run, run_traced, trace_of};
 
 #[test]
 fn webhook_that_gates_its_own_pods_deadlocks_the_upgrade_and_is_named() {
     for seed in 1..=5 {
         let outcome = run(&load("webhook-deadlock", &[]), seed);
-        assert_conserved(&outcome);
         assert_eq!(outcome.upgrade.result, UpgradeResult::Stalled, "seed {seed}");
         let blocker = outcome.upgrade.blocker.expect("a stall has one");
         assert!(
@@ -84,7 +83,7 @@ lasting = "never"
 
 fn eviction_webhook_scenario(policy: &str, timeout: &str) -> Scenario {
     let text = eviction_webhook_toml(policy, timeout);
-    scenario::parse("evictions", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"))
+    parse("evictions", &text, &[])
 }
 
 /// The ReplicaSet controller creates the replacement as soon as deletion is requested, while the old backend pod still
@@ -101,13 +100,12 @@ fn draining_the_webhook_backend_without_a_fault_causes_no_deadlock() {
 #[test]
 fn unresponsive_webhook_delays_writes_by_its_timeout_then_applies_its_policy() {
     let failed = |policy: &str, timeout: &str| {
-        let finished = finished(&eviction_webhook_scenario(policy, timeout), 1, true);
-        let trace = finished.trace.expect("it was asked for");
+        let (outcome, trace) = run_traced(&eviction_webhook_scenario(policy, timeout), 1);
         let of = |record: &rollproof::observe::trace::Record| match record.fact {
             Fact::WebhookFailed { loss, ignored, .. } => Some((record.at.secs_f64(), loss, ignored)),
             _ => None,
         };
-        (trace.records.iter().filter_map(of).collect::<Vec<_>>(), finished.outcome)
+        (trace.records.iter().filter_map(of).collect::<Vec<_>>(), outcome)
     };
     let (refused, outcome) = failed("Fail", "10s");
     assert!(!refused.is_empty() && refused.iter().all(|(_, loss, ignored)| *loss == LossCause::BlackHole && !ignored));
@@ -123,8 +121,8 @@ fn unresponsive_webhook_delays_writes_by_its_timeout_then_applies_its_policy() {
 fn two_webhooks_failing_on_one_write_are_both_recorded() {
     let second = "[[webhook]]\nname = \"second\"\napp = \"policy\"\nrules = [\"CREATE pods/eviction\"]\nfailure_policy = \"Ignore\"\n";
     let both = eviction_webhook_toml("Fail", "10s").replace("[[fault]]", &format!("{second}\n[[fault]]"));
-    let scenario = scenario::parse("evictions", &both, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
-    let trace = finished(&scenario, 1, true).trace.expect("it was asked for");
+    let scenario = parse("evictions", &both, &[]);
+    let trace = trace_of(&scenario, 1);
     let told = |wanted: bool| {
         let of = |record: &&rollproof::observe::trace::Record| match record.fact {
             Fact::WebhookFailed { ignored, .. } => ignored == wanted,
@@ -152,7 +150,7 @@ fn webhooks_that_match_no_request_do_not_change_the_result() {
 fn lease_webhook_scenario(policy: &str) -> Scenario {
     let text = eviction_webhook_toml(policy, "10s").replace("\"CREATE pods/eviction\"", "\"UPDATE leases\"");
     let text = text.split("[[fault]]").next().expect("all before it").replace("start = \"2m\"", "nodes = \"edge-1\"");
-    scenario::parse("leases", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"))
+    parse("leases", &text, &[])
 }
 
 /// Source: `pkg/controller/nodelifecycle`, node-monitor-grace-period 40 s and node-monitor-period 5 s; the kubelet
@@ -160,8 +158,7 @@ fn lease_webhook_scenario(policy: &str) -> Scenario {
 #[test]
 fn rejected_lease_renewals_make_nodes_unknown_after_the_grace_period() {
     for (policy, lost) in [("Fail", true), ("Ignore", false)] {
-        let finished = finished(&lease_webhook_scenario(policy), 1, true);
-        let trace = finished.trace.expect("it was asked for");
+        let trace = trace_of(&lease_webhook_scenario(policy), 1);
         let at = |wanted: fn(&Fact) -> bool| {
             trace.records.iter().find(|record| wanted(&record.fact)).map(|record| record.at.secs_f64())
         };
@@ -178,10 +175,9 @@ fn rejected_lease_renewals_make_nodes_unknown_after_the_grace_period() {
 fn nodes_stay_ready_while_the_lease_webhook_responds() {
     let text = eviction_webhook_toml("Fail", "10s").replace("\"CREATE pods/eviction\"", "\"UPDATE leases\"");
     let text = text.split("[[fault]]").next().expect("all before it").to_owned();
-    let scenario = scenario::parse("leases", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
-    let finished = finished(&scenario, 1, true);
-    assert_eq!(finished.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", finished.outcome.upgrade.blocker);
+    let scenario = parse("leases", &text, &[]);
+    let (outcome, trace) = run_traced(&scenario, 1);
+    assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{:?}", outcome.upgrade.blocker);
     let unheard = |fact: &Fact| matches!(fact, Fact::NodeReadyIs { ready: NodeReady::Unknown, .. });
-    let trace = finished.trace.expect("it was asked for");
     assert!(!trace.records.iter().any(|record| unheard(&record.fact)));
 }

@@ -27,7 +27,7 @@ fn markup_in_names_is_escaped_in_the_svg() {
 #[test]
 #[ignore = "writes drawings to target/look, for people to look at"]
 fn write_sample_timelines() {
-    let dir = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("target/look");
+    let dir = crate::common::repository_root().join("target/look");
     std::fs::create_dir_all(&dir).expect("the folder can be made");
     for (name, outcome, trace) in sample_runs() {
         std::fs::write(dir.join(format!("{name}.png")), png(&outcome, &trace).expect("it draws")).expect("written");

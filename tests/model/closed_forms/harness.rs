@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use rollproof::base::{Id, Time};
-use rollproof::scenario;
 use rollproof::world::cluster::{ExternalEvent, World};
 use rollproof::world::event::Event;
 use rollproof::world::fact::Fact;
 use rollproof::world::ids::FaultId;
 use rollproof::world::spec::Spec;
+
+use crate::common::parse;
 
 pub struct ClusterHarness {
     pub world: World,
@@ -47,7 +48,7 @@ impl ClusterHarness {
             name = "kops-1.15"
             "#
         );
-        let plan = scenario::parse("closed-forms.toml", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
+        let plan = parse("closed-forms.toml", &text, &[]);
         let mut spec = Spec::clone(&plan.spec);
         change(&mut spec);
         ClusterHarness { world: World::begin(Arc::new(spec), seed).expect("there is room for one pod") }

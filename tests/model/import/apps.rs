@@ -7,8 +7,9 @@ fn imported_value_for_pod_spec(pod_spec: &str, key: &str) -> Option<String> {
     scenario_value(&import_yaml_text(&deployment_yaml(pod_spec, "")), "[app.web]", key)
 }
 
-fn imported_value_for_workload(kind: &str, spec: &str, key: &str) -> Option<String> {
-    scenario_value(&import_yaml_text(&workload_yaml(kind, "", spec)), "[app.web]", key)
+#[track_caller]
+fn assert_pod_spec_gives(pod_spec: &str, key: &str, expected: &str) {
+    assert_web_value(&deployment_yaml(pod_spec, ""), key, expected);
 }
 
 fn some_string(value: &str) -> Option<String> {
@@ -17,8 +18,8 @@ fn some_string(value: &str) -> Option<String> {
 
 #[test]
 fn replicas_default_to_one_and_an_unsubstituted_variable_is_marked_assumed() {
-    assert_eq!(imported_value_for_workload("Deployment", "", "replicas"), some_string("1"));
-    assert_eq!(imported_value_for_workload("Deployment", "  replicas: 3\n", "replicas"), some_string("3"));
+    assert_web_value(&workload_yaml("Deployment", "", ""), "replicas", "1");
+    assert_web_value(&workload_yaml("Deployment", "", "  replicas: 3\n"), "replicas", "3");
     let found = import_yaml_text(&deployment_yaml("", "  replicas: ${REPLICAS}\n"));
     assert!(found.scenario.contains("replicas = 1  # assumed: `spec.replicas` is not a number"), "{}", found.scenario);
 }
@@ -32,34 +33,20 @@ fn requests_are_summed_and_the_largest_init_container_counts_alone() {
         one("0.2", "64Mi"),
         one("50m", "1Gi")
     );
-    assert_eq!(
-        (imported_value_for_pod_spec(&pod, "cpu"), imported_value_for_pod_spec(&pod, "memory")),
-        (some_string("300"), some_string("1024"))
-    );
+    assert_pod_spec_gives(&pod, "cpu", "300");
+    assert_pod_spec_gives(&pod, "memory", "1024");
     // A missing request defaults to the limit, or to 0 without one.
-    assert_eq!(
-        imported_value_for_pod_spec("containers: [{name: a, resources: {limits: {cpu: 1}}}]", "cpu"),
-        some_string("1000")
-    );
-    assert_eq!(imported_value_for_pod_spec("", "cpu"), some_string("0"));
+    assert_pod_spec_gives("containers: [{name: a, resources: {limits: {cpu: 1}}}]", "cpu", "1000");
+    assert_pod_spec_gives("", "cpu", "0");
     let range = "---\napiVersion: v1\nkind: LimitRange\nmetadata: {name: x}\nspec: {limits: [{type: Container, defaultRequest: {cpu: 50m}}]}\n";
-    assert_eq!(
-        scenario_value(&import_yaml_text(&(deployment_yaml("", "") + range)), "[app.web]", "cpu"),
-        some_string("50")
-    );
+    assert_web_value(&(deployment_yaml("", "") + range), "cpu", "50");
 }
 
 #[test]
 fn slowest_probe_among_the_containers_is_used_for_the_pod() {
     let pod = "containers: [{name: a, readinessProbe: {periodSeconds: 2}}, {name: b, readinessProbe: {initialDelaySeconds: 30, failureThreshold: 5}}]";
-    assert_eq!(
-        imported_value_for_pod_spec(pod, "readiness"),
-        some_string("{ initial_delay = \"30s\", failure_threshold = 5 }")
-    );
-    assert_eq!(
-        imported_value_for_pod_spec("containers: [{name: a, livenessProbe: {tcpSocket: {port: 1}}}]", "liveness"),
-        some_string("{}")
-    );
+    assert_pod_spec_gives(pod, "readiness", "{ initial_delay = \"30s\", failure_threshold = 5 }");
+    assert_pod_spec_gives("containers: [{name: a, livenessProbe: {tcpSocket: {port: 1}}}]", "liveness", "{}");
 }
 
 #[test]
@@ -67,12 +54,9 @@ fn pre_stop_is_imported_and_an_estimate_stays_within_the_grace_period() {
     let hook = |command: &str, rest: &str| {
         format!("{rest}containers: [{{name: a, lifecycle: {{preStop: {{exec: {{command: [sh, -c, '{command}']}}}}}}}}]")
     };
-    assert_eq!(imported_value_for_pod_spec(&hook("sleep 15", ""), "pre_stop"), some_string("\"15s\""));
-    assert_eq!(imported_value_for_pod_spec(&hook("/bin/leave", ""), "pre_stop"), some_string("\"5s\""));
-    assert_eq!(
-        imported_value_for_pod_spec(&hook("/bin/leave", "terminationGracePeriodSeconds: 4, "), "pre_stop"),
-        some_string("\"2s\"")
-    );
+    assert_pod_spec_gives(&hook("sleep 15", ""), "pre_stop", "\"15s\"");
+    assert_pod_spec_gives(&hook("/bin/leave", ""), "pre_stop", "\"5s\"");
+    assert_pod_spec_gives(&hook("/bin/leave", "terminationGracePeriodSeconds: 4, "), "pre_stop", "\"2s\"");
     let none = import_yaml_text(&deployment_yaml(&hook("/bin/leave", "terminationGracePeriodSeconds: 0, "), ""));
     assert!(
         lists_field_as_unsupported(&none, "preStop")
@@ -122,7 +106,7 @@ fn service_mesh_proxy_is_imported_as_a_sidecar() {
         (some_string("{}"), false)
     );
     let native = "containers: [{name: web}], initContainers: [{name: istio-proxy, restartPolicy: Always}]";
-    assert_eq!(imported_value_for_pod_spec(native, "sidecar"), some_string("{ native = true }"));
+    assert_pod_spec_gives(native, "sidecar", "{ native = true }");
     assert_eq!(imported_value_for_pod_spec("containers: [{name: istio-proxy}]", "sidecar"), None, "a gateway");
 }
 
@@ -133,31 +117,22 @@ fn anti_affinity_and_topology_spread_constraints_are_imported() {
             "affinity: {{podAntiAffinity: {{requiredDuringSchedulingIgnoredDuringExecution: [{{topologyKey: {key}, labelSelector: {{matchLabels: {{app: {label}}}}}}}]}}}}"
         )
     };
-    assert_eq!(
-        imported_value_for_pod_spec(&anti("kubernetes.io/hostname", "web"), "spread"),
-        some_string("\"one-per-host\"")
-    );
-    assert_eq!(
-        imported_value_for_pod_spec(&anti("topology.kubernetes.io/zone", "web"), "pod_anti_affinity"),
-        some_string("[{ apps = [\"web\"], topology = \"topology.kubernetes.io/zone\" }]")
+    assert_pod_spec_gives(&anti("kubernetes.io/hostname", "web"), "spread", "\"one-per-host\"");
+    assert_pod_spec_gives(
+        &anti("topology.kubernetes.io/zone", "web"),
+        "pod_anti_affinity",
+        "[{ apps = [\"web\"], topology = \"topology.kubernetes.io/zone\" }]",
     );
     assert!(lists_field_as_unsupported(
         &import_yaml_text(&deployment_yaml(&anti("kubernetes.io/hostname", "cache"), "")),
         "podAntiAffinity"
     ));
     let even = "topologySpreadConstraints: [{maxSkew: 2, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: DoNotSchedule, labelSelector: {matchLabels: {app: web}}}]";
-    assert_eq!(
-        (imported_value_for_pod_spec(even, "spread"), imported_value_for_pod_spec(even, "max_skew")),
-        (some_string("\"hosts\""), some_string("2"))
-    );
+    assert_pod_spec_gives(even, "spread", "\"hosts\"");
+    assert_pod_spec_gives(even, "max_skew", "2");
     let honours = even.replace("maxSkew: 2", "maxSkew: 2, nodeTaintsPolicy: Honor");
-    assert_eq!(
-        (
-            imported_value_for_pod_spec(even, "node_taints_policy"),
-            imported_value_for_pod_spec(&honours, "node_taints_policy")
-        ),
-        (None, some_string("\"Honor\""))
-    );
+    assert_pod_spec_gives(even, "node_taints_policy", "unset");
+    assert_pod_spec_gives(&honours, "node_taints_policy", "\"Honor\"");
 }
 
 #[test]
@@ -174,43 +149,33 @@ fn volumes_restrict_pods_to_a_zone_to_a_node_or_not_at_all() {
     assert_eq!(volume(pod.clone() + &claim("ReadWriteMany", "efs")), some_string("\"none\""));
     assert_eq!(volume(pod.clone() + &claim("ReadWriteOnce", "local") + class), some_string("{ binds = \"node\" }"));
     let templates = "  volumeClaimTemplates: [{metadata: {name: d}, spec: {accessModes: [ReadWriteOnce]}}]\n";
-    assert_eq!(imported_value_for_workload("StatefulSet", templates, "volume"), some_string("{}"));
-    assert_eq!(imported_value_for_pod_spec("volumes: [{name: tmp, emptyDir: {}}]", "local_data"), some_string("true"));
+    assert_web_value(&workload_yaml("StatefulSet", "", templates), "volume", "{}");
+    assert_pod_spec_gives("volumes: [{name: tmp, emptyDir: {}}]", "local_data", "true");
 }
 
 #[test]
 fn update_strategy_priority_and_host_ports_are_imported() {
     let rolling = "  strategy: {rollingUpdate: {maxSurge: 0, maxUnavailable: 25%}}\n  minReadySeconds: 5\n";
-    assert_eq!(
-        imported_value_for_workload("Deployment", rolling, "rollout"),
-        some_string("{ max_surge = 0, max_unavailable = \"25%\", min_ready = \"5s\" }")
+    assert_web_value(
+        &workload_yaml("Deployment", "", rolling),
+        "rollout",
+        "{ max_surge = 0, max_unavailable = \"25%\", min_ready = \"5s\" }",
     );
-    assert_eq!(
-        imported_value_for_workload("Deployment", "  strategy: {type: Recreate}\n", "rollout"),
-        some_string("{ type = \"Recreate\" }")
+    assert_web_value(
+        &workload_yaml("Deployment", "", "  strategy: {type: Recreate}\n"),
+        "rollout",
+        "{ type = \"Recreate\" }",
     );
-    assert_eq!(
-        imported_value_for_workload("StatefulSet", "  podManagementPolicy: Parallel\n", "pod_management"),
-        some_string("\"Parallel\"")
+    assert_web_value(
+        &workload_yaml("StatefulSet", "", "  podManagementPolicy: Parallel\n"),
+        "pod_management",
+        "\"Parallel\"",
     );
-    assert_eq!(
-        imported_value_for_pod_spec("priorityClassName: system-cluster-critical", "critical"),
-        some_string("true")
-    );
+    assert_pod_spec_gives("priorityClassName: system-cluster-critical", "critical", "true");
     let class = "---\napiVersion: scheduling.k8s.io/v1\nkind: PriorityClass\nmetadata: {name: high}\nvalue: 1000\n";
-    assert_eq!(
-        scenario_value(
-            &import_yaml_text(&(deployment_yaml("priorityClassName: high", "") + class)),
-            "[app.web]",
-            "priority"
-        ),
-        some_string("1000")
-    );
-    assert_eq!(imported_value_for_pod_spec("hostNetwork: true", "host_network"), some_string("true"));
-    assert_eq!(
-        imported_value_for_pod_spec("containers: [{name: a, ports: [{containerPort: 80, hostPort: 80}]}]", "host_port"),
-        some_string("true")
-    );
+    assert_web_value(&(deployment_yaml("priorityClassName: high", "") + class), "priority", "1000");
+    assert_pod_spec_gives("hostNetwork: true", "host_network", "true");
+    assert_pod_spec_gives("containers: [{name: a, ports: [{containerPort: 80, hostPort: 80}]}]", "host_port", "true");
 }
 
 #[test]

@@ -53,12 +53,9 @@ fn imported_load_balancer_lines(manifests: &[&str]) -> String {
 fn cluster_ip_workload_gets_internal_clients_even_if_another_one_is_exposed() {
     let front = deployment_manifest_named("front", "shop/front")
         + &service_yaml(", type: LoadBalancer").replace("web", "front");
-    assert_eq!(
-        imported_web_value(&(deployment_yaml("", "") + &service_yaml("") + &front), "traffic.users"),
-        INTERNAL_CLIENTS_TOML
-    );
+    assert_web_value(&(deployment_yaml("", "") + &service_yaml("") + &front), "traffic.users", INTERNAL_CLIENTS_TOML);
     let port = service_yaml(", ports: [{name: healthcare, port: 80}]");
-    assert_eq!(imported_web_value(&(deployment_yaml("", "") + &port), "traffic.users"), INTERNAL_CLIENTS_TOML);
+    assert_web_value(&(deployment_yaml("", "") + &port), "traffic.users", INTERNAL_CLIENTS_TOML);
 }
 
 #[test]
@@ -87,12 +84,10 @@ fn a_workload_without_a_ready_pod_gets_no_clients() {
         "spec: {containers: [{name: web}]}, status: {phase: Running, conditions: [{type: Ready, status: 'False'}]}";
     let broken = deployment_yaml("", "") + &flow_style_manifest("v1", "Pod", "name: a, labels: {app: web}", unready);
     for idle in [deployment_yaml("", "  replicas: 0\n"), broken] {
-        assert_eq!(
-            imported_web_value(
-                &(idle + &service_yaml(", type: NodePort") + &ingress_manifest("", "")),
-                "traffic.users"
-            ),
-            "unset"
+        assert_web_value(
+            &(idle + &service_yaml(", type: NodePort") + &ingress_manifest("", "")),
+            "traffic.users",
+            "unset",
         );
     }
 }
@@ -106,12 +101,10 @@ fn coredns_gets_clients_and_its_lameduck_but_other_add_ons_get_no_clients() {
     };
     let critical = "priorityClassName: system-cluster-critical, ";
     let dns = system("registry.k8s.io/coredns/coredns:v1.12.0", critical);
-    assert_eq!(
-        [imported_web_value(&dns, "traffic.users"), imported_web_value(&dns, "lameduck")],
-        [INTERNAL_CLIENTS_TOML, "\"5s\""]
-    );
-    assert_eq!(imported_web_value(&system("agent", critical), "traffic.users"), "unset");
-    assert_eq!(imported_web_value(&system("registry", ""), "traffic.users"), INTERNAL_CLIENTS_TOML);
+    assert_web_value(&dns, "traffic.users", INTERNAL_CLIENTS_TOML);
+    assert_web_value(&dns, "lameduck", "\"5s\"");
+    assert_web_value(&system("agent", critical), "traffic.users", "unset");
+    assert_web_value(&system("registry", ""), "traffic.users", INTERNAL_CLIENTS_TOML);
 }
 
 #[test]
@@ -148,10 +141,8 @@ fn an_application_with_an_envoy_sidecar_is_not_an_ingress_controller() {
     let text =
         deployment_yaml("containers: [{name: web, image: shop/web}, {name: envoy, image: envoyproxy/envoy}]", "")
             + &service_yaml(", type: LoadBalancer");
-    assert_eq!(
-        [imported_web_value(&text, "traffic.users"), imported_web_value(&text, "router")],
-        [EXTERNAL_CLIENTS_TOML, "unset"]
-    );
+    assert_web_value(&text, "traffic.users", EXTERNAL_CLIENTS_TOML);
+    assert_web_value(&text, "router", "unset");
 }
 
 #[test]
@@ -160,13 +151,10 @@ fn requests_pass_through_a_gateway_proxy_but_not_its_controller() {
         + &service_yaml("")
         + &gateway_and_route_manifests("envoy")
         + &deployment_manifest_named("envoy-gateway", "envoyproxy/gateway:v1.5.0");
-    assert_eq!(imported_web_value(&text, "traffic.users"), EXTERNAL_CLIENTS_TOML);
+    assert_web_value(&text, "traffic.users", EXTERNAL_CLIENTS_TOML);
     let owner = "labels: {gateway.envoyproxy.io/owning-gateway-name: edge, ";
     let proxy = deployment_manifest_named("proxy", "envoyproxy/envoy:v1.35").replace("labels: {", owner);
-    assert_eq!(
-        imported_web_value(&(text + &proxy), "traffic.users"),
-        "{ from = \"outside\", via = \"proxy\", rps = 10 }"
-    );
+    assert_web_value(&(text + &proxy), "traffic.users", "{ from = \"outside\", via = \"proxy\", rps = 10 }");
 }
 
 #[test]

@@ -12,6 +12,12 @@ fn scenario_values_for_keys(imported: &Imported, header: &str, keys: &[&str]) ->
     keys.iter().map(|key| scenario_value(imported, header, key).unwrap_or_default()).collect()
 }
 
+/// Asserts the TOML values of `keys` in the imported scenario's table with this header.
+#[track_caller]
+fn assert_values(imported: &Imported, header: &str, keys: &[&str], expected: &[&str]) {
+    assert_eq!(scenario_values_for_keys(imported, header, keys), expected);
+}
+
 #[test]
 fn nodes_are_grouped_into_pools_by_their_provider_labels() {
     let zone = |zone: &str| format!("eks.amazonaws.com/nodegroup: blue, topology.kubernetes.io/zone: {zone}");
@@ -21,11 +27,8 @@ fn nodes_are_grouped_into_pools_by_their_provider_labels() {
     let pool =
         scenario_values_for_keys(&found, "[[node_pool]]", &["name", "count", "zones", "cpu", "memory", "max_pods"]);
     assert_eq!(pool, ["\"blue\"", "2", "2", "3920", "12288", "110"]);
-    assert_eq!(
-        scenario_values_for_keys(&found, "[cluster]", &["version.from", "version.to"]),
-        ["\"1.32.4\"", "\"1.33.0\""]
-    );
-    assert_eq!(scenario_values_for_keys(&found, "[strategy]", &["name"]), ["\"eks-managed\""]);
+    assert_values(&found, "[cluster]", &["version.from", "version.to"], &["\"1.32.4\"", "\"1.33.0\""]);
+    assert_values(&found, "[strategy]", &["name"], &["\"eks-managed\""]);
 }
 
 #[test]
@@ -34,17 +37,11 @@ fn control_plane_nodes_are_in_no_pool_and_run_workloads_only_if_untainted() {
     let taint = "taints: [{key: node-role.kubernetes.io/control-plane, effect: NoSchedule}]";
     let found =
         import_yaml_text(&(node_manifest("m", role, taint) + &node_manifest("w", "", "") + &deployment_yaml("", "")));
-    assert_eq!(
-        scenario_values_for_keys(&found, "[cluster]", &["control_plane.replicas", "control_plane.schedulable"]),
-        ["1", ""]
-    );
-    assert_eq!(scenario_values_for_keys(&found, "[[node_pool]]", &["count"]), ["1"]);
+    assert_values(&found, "[cluster]", &["control_plane.replicas", "control_plane.schedulable"], &["1", ""]);
+    assert_values(&found, "[[node_pool]]", &["count"], &["1"]);
     let found = import_yaml_text(&(node_manifest("m", role, "") + &deployment_yaml("", "")));
-    assert_eq!(
-        scenario_values_for_keys(&found, "[cluster]", &["control_plane.schedulable", "control_plane.cpu"]),
-        ["true", "3920"]
-    );
-    assert_eq!(scenario_values_for_keys(&found, "[[node_pool]]", &["count"]), [""]);
+    assert_values(&found, "[cluster]", &["control_plane.schedulable", "control_plane.cpu"], &["true", "3920"]);
+    assert_values(&found, "[[node_pool]]", &["count"], &[""]);
 }
 
 #[test]
@@ -66,12 +63,9 @@ fn selectors_and_tolerations_are_imported_with_the_labels_and_taints_they_refer_
     let either = "affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{matchExpressions: [{key: size, operator: In, values: [big, small]}]}]}}}";
     assert_eq!(rules(either), ["[\"size in (big,small)\"]", ""]);
     let found = import_yaml_text(&(nodes.clone() + &deployment_yaml("nodeSelector: {size: big}", "")));
-    assert_eq!(
-        scenario_values_for_keys(&found, "[[node_pool]]", &["labels", "taints"]),
-        ["{ size = \"big\" }", "[\"gpu=yes:NoSchedule\"]"]
-    );
+    assert_values(&found, "[[node_pool]]", &["labels", "taints"], &["{ size = \"big\" }", "[\"gpu=yes:NoSchedule\"]"]);
     let daemon = import_yaml_text(&(nodes + &workload_yaml("DaemonSet", "tolerations: [{operator: Exists}]", "")));
-    assert_eq!(scenario_values_for_keys(&daemon, "[app.web]", &["tolerations", "tolerate_all"]), ["[\"*\"]", ""]);
+    assert_values(&daemon, "[app.web]", &["tolerations", "tolerate_all"], &["[\"*\"]", ""]);
 }
 
 #[test]
@@ -92,10 +86,7 @@ fn control_plane_versions_and_flags_are_read_from_static_pods() {
         "control_plane.api_server.shutdown_delay",
         "control_plane.controllers.node_monitor_grace",
     ];
-    assert_eq!(
-        scenario_values_for_keys(&found, "[cluster]", &keys),
-        ["\"1.31.2\"", "\"3.5.15\"", "\"200ms\"", "\"10s\"", "\"20s\""]
-    );
+    assert_values(&found, "[cluster]", &keys, &["\"1.31.2\"", "\"3.5.15\"", "\"200ms\"", "\"10s\"", "\"20s\""]);
     assert_eq!(found.apps, 1, "they are no apps");
 }
 
@@ -114,48 +105,34 @@ fn kops_objects_give_the_control_plane_node_pools_and_rolling_update() {
         + &group("nodes", "Node", "a");
     let found = import_yaml_text(&files);
     let keys = ["version.from", "control_plane.replicas", "control_plane.zones", "control_plane.load_balancer"];
-    assert_eq!(scenario_values_for_keys(&found, "[cluster]", &keys), ["\"1.32.0\"", "3", "3", "\"nlb\""]);
-    assert_eq!(
-        scenario_values_for_keys(&found, "[[node_pool]]", &["name", "count", "cpu"]),
-        ["\"nodes\"", "1", "1930"]
-    );
-    assert_eq!(scenario_values_for_keys(&found, "[strategy]", &["name", "max_surge"]), ["\"kops\"", "2"]);
+    assert_values(&found, "[cluster]", &keys, &["\"1.32.0\"", "3", "3", "\"nlb\""]);
+    assert_values(&found, "[[node_pool]]", &["name", "count", "cpu"], &["\"nodes\"", "1", "1930"]);
+    assert_values(&found, "[strategy]", &["name", "max_surge"], &["\"kops\"", "2"]);
     let old = import_yaml_text(&files.replace("v1.32.0", "v1.14.10"));
-    assert_eq!(scenario_values_for_keys(&old, "[strategy]", &["name", "max_surge"]), ["\"kops-1.15\"", ""]);
+    assert_values(&old, "[strategy]", &["name", "max_surge"], &["\"kops-1.15\"", ""]);
 }
 
 #[test]
 fn cluster_api_eksctl_karpenter_and_kubeadm_definitions_are_imported() {
     let capi = "apiVersion: cluster.x-k8s.io/v1beta1\nkind: MachineDeployment\nmetadata: {name: md}\nspec: {replicas: 4, strategy: {rollingUpdate: {maxSurge: 2}}, template: {spec: {version: v1.31.0}}}\n---\napiVersion: controlplane.cluster.x-k8s.io/v1beta1\nkind: KubeadmControlPlane\nmetadata: {name: cp}\nspec: {replicas: 3, version: v1.31.0}\n";
     let found = import_yaml_text(capi);
-    assert_eq!(
-        scenario_values_for_keys(&found, "[cluster]", &["version.from", "control_plane.replicas"]),
-        ["\"1.31.0\"", "3"]
-    );
-    assert_eq!(scenario_values_for_keys(&found, "[strategy]", &["name", "max_surge"]), ["\"cluster-api\"", "2"]);
+    assert_values(&found, "[cluster]", &["version.from", "control_plane.replicas"], &["\"1.31.0\"", "3"]);
+    assert_values(&found, "[strategy]", &["name", "max_surge"], &["\"cluster-api\"", "2"]);
     let eksctl = "apiVersion: eksctl.io/v1alpha5\nkind: ClusterConfig\nmetadata: {name: shop, version: '1.31'}\nmanagedNodeGroups: [{name: ng, desiredCapacity: 5, updateConfig: {maxUnavailablePercentage: 20}}]\n";
     let found = import_yaml_text(eksctl);
-    assert_eq!(scenario_values_for_keys(&found, "[[node_pool]]", &["name", "count"]), ["\"ng\"", "5"]);
-    assert_eq!(
-        scenario_values_for_keys(&found, "[strategy]", &["name", "max_unavailable"]),
-        ["\"eks-managed\"", "\"20%\""]
-    );
+    assert_values(&found, "[[node_pool]]", &["name", "count"], &["\"ng\"", "5"]);
+    assert_values(&found, "[strategy]", &["name", "max_unavailable"], &["\"eks-managed\"", "\"20%\""]);
     let karpenter = "apiVersion: karpenter.sh/v1\nkind: NodePool\nmetadata: {name: default}\nspec: {disruption: {budgets: [{nodes: '1'}]}, template: {spec: {}}}\n";
-    assert_eq!(
-        scenario_values_for_keys(&import_yaml_text(karpenter), "[strategy]", &["name", "budget"]),
-        ["\"karpenter-drift\"", "1"]
-    );
+    assert_values(&import_yaml_text(karpenter), "[strategy]", &["name", "budget"], &["\"karpenter-drift\"", "1"]);
     let kubeadm = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nkubernetesVersion: v1.33.1\ncontrollerManager: {extraArgs: [{name: node-monitor-grace-period, value: 16s}]}\n";
     let found = import_yaml_text(kubeadm);
-    assert_eq!(
-        scenario_values_for_keys(
-            &found,
-            "[cluster]",
-            &["version.from", "control_plane.controllers.node_monitor_grace"]
-        ),
-        ["\"1.33.1\"", "\"16s\""]
+    assert_values(
+        &found,
+        "[cluster]",
+        &["version.from", "control_plane.controllers.node_monitor_grace"],
+        &["\"1.33.1\"", "\"16s\""],
     );
-    assert_eq!(scenario_values_for_keys(&found, "[strategy]", &["name"]), ["\"kubeadm\""]);
+    assert_values(&found, "[strategy]", &["name"], &["\"kubeadm\""]);
 }
 
 #[test]
@@ -165,9 +142,9 @@ fn options_override_the_detected_target_version_and_strategy() {
         import_with_options(&(node_manifest("a", "", "") + &deployment_yaml("", "")), &options)
     };
     let found = asked("1.34", Some("gke-surge"));
-    assert_eq!(scenario_values_for_keys(&found, "[cluster]", &["version.to"]), ["\"1.34.0\""]);
-    assert_eq!(scenario_values_for_keys(&found, "[strategy]", &["name", "hops"]), ["\"gke-surge\"", "\"each-minor\""]);
-    assert_eq!(scenario_values_for_keys(&asked("v1.33.2", None), "[strategy]", &["hops"]), [""]);
+    assert_values(&found, "[cluster]", &["version.to"], &["\"1.34.0\""]);
+    assert_values(&found, "[strategy]", &["name", "hops"], &["\"gke-surge\"", "\"each-minor\""]);
+    assert_values(&asked("v1.33.2", None), "[strategy]", &["hops"], &[""]);
     let files = InputFiles::of_text("x.yaml", &deployment_yaml("", "")).expect("it is YAML");
     for options in [
         Options { to: Some("new".to_owned()), ..Options::default() },

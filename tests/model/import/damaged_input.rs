@@ -6,6 +6,8 @@ use std::sync::atomic::AtomicBool;
 use super::*;
 use rollproof::import::{GlobPattern, Input, code};
 
+use crate::common::TestDir;
+
 const WEB_DEPLOYMENT_YAML: &str = "\
 apiVersion: apps/v1
 kind: Deployment
@@ -42,14 +44,6 @@ spec:
 const WEB_DEPLOYMENT_PATCH_YAML: &str = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web}\n\
                          spec: {replicas: 9, template: {spec: {containers: [{name: web}]}}}\n";
 
-fn write_files(root: &Path, files: &[(&str, &[u8])]) {
-    for (name, bytes) in files {
-        let path = root.join(name);
-        std::fs::create_dir_all(path.parent().expect("a parent directory")).expect("a writable directory");
-        std::fs::write(path, bytes).expect("a writable directory");
-    }
-}
-
 /// Imports a directory. The error text has paths relative to it.
 fn import_path(root: &Path, exclude: &[GlobPattern]) -> Result<Imported, String> {
     let mut input = Input::default();
@@ -61,8 +55,7 @@ fn import_path(root: &Path, exclude: &[GlobPattern]) -> Result<Imported, String>
 }
 
 fn import_temp_folder_with(files: &[(&str, &str)]) -> Result<Imported, String> {
-    let root = tempfile::tempdir().expect("a temporary directory");
-    write_files(root.path(), &files.iter().map(|(name, text)| (*name, text.as_bytes())).collect::<Vec<_>>());
+    let root = TestDir::with_files(files);
     import_path(root.path(), &[])
 }
 
@@ -286,12 +279,9 @@ fn a_duplicate_key_that_may_be_a_secret_is_not_quoted() {
 
 #[test]
 fn excluded_paths_are_not_opened() {
-    let root = tempfile::tempdir().expect("a temporary directory");
     let too_deep = format!("docs/{}a.yaml", "in/".repeat(40));
-    write_files(
-        root.path(),
-        &[("web.yaml", WEB_DEPLOYMENT_YAML.as_bytes()), ("docs/a.yaml", b"apiVersion: v\xe4"), (&too_deep, b"")],
-    );
+    let root = TestDir::with_files(&[("web.yaml", WEB_DEPLOYMENT_YAML), (&too_deep, "")]);
+    root.write("docs/a.yaml", b"apiVersion: v\xe4");
     assert!(import_path(root.path(), &[]).is_err());
     let exclude = ["*/docs/*".parse().expect("a pattern")];
     assert_eq!(import_path(root.path(), &exclude).map(|found| found.apps), Ok(1));
@@ -300,8 +290,7 @@ fn excluded_paths_are_not_opened() {
 #[test]
 #[cfg(unix)]
 fn a_dangling_link_to_a_manifest_is_refused() {
-    let root = tempfile::tempdir().expect("a temporary directory");
-    write_files(root.path(), &[("web.yaml", WEB_DEPLOYMENT_YAML.as_bytes())]);
+    let root = TestDir::with_files(&[("web.yaml", WEB_DEPLOYMENT_YAML)]);
     std::os::unix::fs::symlink("gone.yaml", root.path().join("pdb.yaml")).expect("a symbolic link");
     assert!(import_path(root.path(), &[]).is_err_and(|error| error.starts_with("pdb.yaml: error[E0101]")));
 }

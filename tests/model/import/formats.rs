@@ -1,15 +1,15 @@
 //! Tests of input formats and encodings, and of files that are not manifests.
 
 use super::*;
+use crate::common::TestDir;
 
 fn header_key_value_triples(imported: &Imported) -> Vec<(String, String, String)> {
     scenario_rows(imported).into_iter().map(|row| (row.header, row.key, row.value)).collect()
 }
 
 fn import_file_bytes(name: &str, bytes: &[u8]) -> Imported {
-    let folder = tempfile::tempdir().expect("there is room");
-    let path = folder.path().join(name);
-    std::fs::write(&path, bytes).expect("there is room");
+    let folder = TestDir::new();
+    let path = folder.write(name, bytes);
     let files = InputFiles::read(&[path], &mut std::io::empty()).unwrap_or_else(|error| panic!("{error}"));
     import(&files, &Options::default()).unwrap_or_else(|error| panic!("{error}"))
 }
@@ -32,10 +32,9 @@ fn same_objects_in_any_format_and_order_give_the_same_scenario() {
         "Warning: v1 ComponentStatus is deprecated in v1.19+\nE1218 memcache.go:265] could not get it\n{web}{door}"
     );
     assert_eq!(header_key_value_triples(&import_yaml_text(&warned)), want);
-    let folder = tempfile::tempdir().expect("there is room");
-    std::fs::create_dir(folder.path().join("web")).expect("there is room");
-    std::fs::write(folder.path().join("b.yaml"), web).expect("there is room");
-    std::fs::write(folder.path().join("web/a.yml"), door).expect("there is room");
+    let folder = TestDir::new();
+    folder.write("b.yaml", web);
+    folder.write("web/a.yml", door);
     let files = InputFiles::read(&[folder.path().to_owned()], &mut std::io::empty()).expect("they are YAML");
     assert_eq!(header_key_value_triples(&import(&files, &Options::default()).expect("they are objects")), want);
 }
@@ -68,8 +67,7 @@ fn unrendered_input_is_reported_with_the_command_that_renders_it() {
     let kustomization = "apiVersion: kustomize.config.k8s.io/v1beta1\nkind: Kustomization\nresources: [../base]\n";
     assert!(import_error_message("shop/kustomization.yaml", kustomization).contains("kubectl kustomize shop"));
     assert!(import_error_message("get.txt", "NAME  READY\nweb   3/3\n").contains("-o yaml"));
-    let folder = tempfile::tempdir().expect("there is room");
-    std::fs::write(folder.path().join("Chart.yaml"), "name: web\n").expect("there is room");
+    let folder = TestDir::with_files(&[("Chart.yaml", "name: web\n")]);
     let error =
         InputFiles::read(&[folder.path().to_owned()], &mut std::io::empty()).expect_err("it is a chart").to_string();
     assert!(error.contains("helm template"), "{error}");

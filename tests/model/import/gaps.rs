@@ -1,33 +1,12 @@
 //! Tests of which unsupported input becomes a gap (which prevents a HOLDS verdict), which is only listed, and which is
 //! not reported.
 
-use super::{
-    Imported, InputFiles, ObjectFilter, Options, deployment_yaml, import, import_with_options, import_yaml_text,
-    lists_field_as_unsupported, scenario_value, service_yaml, workload_yaml,
-};
-
-fn gap_ids(imported: &Imported) -> Vec<String> {
-    let json = imported.json();
-    let gaps = json["gaps"].as_array().unwrap().iter();
-    let ids: Vec<String> = gaps.map(|gap| gap["id"].as_str().unwrap().to_owned()).collect();
-    assert_eq!(imported.scenario.matches("\n[[gap]]\n").count(), ids.len());
-    assert!(ids.iter().all(|id| imported.scenario.contains(&format!("id = \"{id}\""))), "{}", imported.scenario);
-    ids
-}
-
-fn gap_ids_after_importing(text: &str) -> Vec<String> {
-    gap_ids(&import_yaml_text(text))
-}
-
-fn flow_style_manifest(api_version: &str, kind: &str, metadata: &str, other_fields: &str) -> String {
-    format!("---\n{{apiVersion: {api_version}, kind: {kind}, metadata: {{{metadata}}}, {other_fields}}}\n")
-}
+use super::*;
+use crate::common::TestDir;
 
 fn insert_annotation(manifest: &str, insert_after: &str, annotation: &str) -> String {
     manifest.replacen(insert_after, &format!("{insert_after}annotations: {{{annotation}}}, "), 1)
 }
-
-const NO_GAP_IDS: [&str; 0] = [];
 
 #[test]
 fn a_pod_field_that_could_hide_a_violation_is_reported_as_not_simulated() {
@@ -41,7 +20,7 @@ fn a_pod_field_that_could_hide_a_violation_is_reported_as_not_simulated() {
         ("affinity: {podAntiAffinity: {requiredDuringScheduling: [{}]}}", "requiredDuringScheduling"),
         ("fieldOfTheFuture: false", "fieldOfTheFuture"),
     ] {
-        assert_eq!(gap_ids_after_importing(&deployment_yaml(pod, "")), [format!("field:default/web:{field}")]);
+        assert_eq!(gap_ids(&import_yaml_text(&deployment_yaml(pod, ""))), [format!("field:default/web:{field}")]);
     }
 }
 
@@ -52,8 +31,8 @@ fn defaults_and_harmless_values_are_not_reported() {
     let spec = ", internalTrafficPolicy: Cluster, sessionAffinity: None, publishNotReadyAddresses: false";
     let found = import_yaml_text(&(deployment_yaml(pod, "  paused: false\n") + &service_yaml(spec)));
     assert_eq!((gap_ids(&found).len(), found.counts.lost), (0, 0));
-    assert_eq!(gap_ids_after_importing(&workload_yaml("DaemonSet", "runtimeClassName: nvidia", "")), NO_GAP_IDS);
-    assert_eq!(gap_ids_after_importing(&deployment_yaml("runtimeClassName: nvidia", "  replicas: 0\n")), NO_GAP_IDS);
+    assert_unsimulated(&workload_yaml("DaemonSet", "runtimeClassName: nvidia", ""), &[]);
+    assert_unsimulated(&deployment_yaml("runtimeClassName: nvidia", "  replicas: 0\n"), &[]);
 }
 
 #[test]
@@ -69,37 +48,37 @@ fn unsimulated_input_keeps_its_id_across_edits_and_updates_its_location() {
         [text.clone(), format!("# a\n# b\n{text}")].map(|text| import_yaml_text(&text).json()["gaps"][0].clone());
     assert_eq!(before["id"], after["id"]);
     assert_eq!([&before["location"], &after["location"]], ["all.yaml:9", "all.yaml:11"]);
-    assert_eq!(gap_ids_after_importing(&deployment_yaml("\"a b$(c),d\": 1", "")), ["field:default/web:a_b__c__d"]);
+    assert_unsimulated(&deployment_yaml("\"a b$(c),d\": 1", ""), &["field:default/web:a_b__c__d"]);
 }
 
 #[test]
 fn unsupported_service_fields_are_flagged_only_if_they_can_lose_requests() {
-    let of = |kind: &str, spec: &str| gap_ids_after_importing(&(workload_yaml(kind, "", "") + &service_yaml(spec)));
+    let of = |kind: &str, spec: &str| gap_ids(&import_yaml_text(&(workload_yaml(kind, "", "") + &service_yaml(spec))));
     assert_eq!(of("Deployment", ", internalTrafficPolicy: Local"), ["field:default/web:internalTrafficPolicy"]);
-    assert_eq!(of("DaemonSet", ", internalTrafficPolicy: Local"), NO_GAP_IDS);
+    assert_eq!(of("DaemonSet", ", internalTrafficPolicy: Local"), [""; 0]);
     assert_eq!(of("Deployment", ", publishNotReadyAddresses: true"), ["field:default/web:publishNotReadyAddresses"]);
-    assert_eq!(of("StatefulSet", ", publishNotReadyAddresses: true, clusterIP: None"), NO_GAP_IDS);
+    assert_eq!(of("StatefulSet", ", publishNotReadyAddresses: true, clusterIP: None"), [""; 0]);
 }
 
 #[test]
 fn annotations_are_classified_under_known_prefixes_only() {
     let on_service = |key: &str| {
-        gap_ids_after_importing(
+        gap_ids(&import_yaml_text(
             &(deployment_yaml("", "")
                 + &insert_annotation(&service_yaml(", type: LoadBalancer"), "metadata: {", &format!("{key}: a"))),
-        )
+        ))
     };
     let aws = "service.beta.kubernetes.io/aws-load-balancer-";
-    assert_eq!(on_service(&format!("{aws}ssl-cert")), NO_GAP_IDS);
-    assert_eq!(on_service("example.com/team"), NO_GAP_IDS);
+    assert_eq!(on_service(&format!("{aws}ssl-cert")), [""; 0]);
+    assert_eq!(on_service("example.com/team"), [""; 0]);
     for name in ["target-node-labels", "new-setting"] {
         assert_eq!(on_service(&format!("{aws}{name}")), [format!("field:default/web:{aws}{name}")]);
     }
     let on_pod = |annotation: &str| {
-        gap_ids_after_importing(&insert_annotation(&deployment_yaml("", ""), "    metadata: {", annotation))
+        gap_ids(&import_yaml_text(&insert_annotation(&deployment_yaml("", ""), "    metadata: {", annotation)))
     };
     assert_eq!(on_pod("dapr.io/enabled: 'true'"), ["field:default/web:dapr.io/enabled"]);
-    assert_eq!(on_pod("dapr.io/enabled: 'false'"), NO_GAP_IDS);
+    assert_eq!(on_pod("dapr.io/enabled: 'false'"), [""; 0]);
 }
 
 #[test]
@@ -121,7 +100,7 @@ fn unsupported_node_fields_share_one_report_id_that_survives_node_replacement() 
         flow_style_manifest("v1", "Node", "name: ready", "spec: {}")
             + &flow_style_manifest("v1", "Pod", "name: p", &spec)
     };
-    assert_eq!(gap_ids_after_importing(&(node("a") + &pod_on("a"))), ["field:nodes:conditions"]);
+    assert_unsimulated(&(node("a") + &pod_on("a")), &["field:nodes:conditions"]);
     let idle = import_yaml_text(&(node("a") + &pod_on("ready")));
     assert!(gap_ids(&idle).is_empty() && idle.scenario.contains("node.kubernetes.io/not-ready:NoSchedule"));
 }
@@ -129,9 +108,9 @@ fn unsupported_node_fields_share_one_report_id_that_survives_node_replacement() 
 #[test]
 fn an_ignored_karpenter_budget_is_reported_as_not_simulated() {
     let spec = "spec: {disruption: {budgets: [{nodes: '0', schedule: '*/5 * * * 1', duration: 1h}]}}";
-    assert_eq!(
-        gap_ids_after_importing(&flow_style_manifest("karpenter.sh/v1", "NodePool", "name: a", spec)),
-        ["pool:a:spec.disruption.budgets"]
+    assert_unsimulated(
+        &flow_style_manifest("karpenter.sh/v1", "NodePool", "name: a", spec),
+        &["pool:a:spec.disruption.budgets"],
     );
 }
 
@@ -140,21 +119,15 @@ fn a_custom_resource_is_reported_as_not_simulated_unless_its_pods_are_imported()
     let kafka =
         |spec: &str| flow_style_manifest("kafka.example.com/v1", "Kafka", "name: bus", &format!("spec: {spec}"));
     let web = deployment_yaml("", "");
-    assert_eq!(
-        gap_ids_after_importing(&(web.clone() + &kafka("{kafka: {replicas: 3}}"))),
-        ["operator:default/bus:Kafka"]
-    );
-    assert_eq!(
-        gap_ids_after_importing(&(web.clone() + &kafka("{kafka: {replicas: 0, podTemplate: {a: b}}}"))),
-        NO_GAP_IDS
-    );
-    assert_eq!(gap_ids_after_importing(&(web.clone() + &kafka("{topics: [a]}"))), NO_GAP_IDS);
+    assert_unsimulated(&(web.clone() + &kafka("{kafka: {replicas: 3}}")), &["operator:default/bus:Kafka"]);
+    assert_unsimulated(&(web.clone() + &kafka("{kafka: {replicas: 0, podTemplate: {a: b}}}")), &[]);
+    assert_unsimulated(&(web.clone() + &kafka("{topics: [a]}")), &[]);
 
     let owned_by = |kind: &str| format!("name: bus-{kind}, ownerReferences: [{{kind: {kind}, name: bus}}]");
     let set =
         flow_style_manifest("core.strimzi.io/v1", "Set", &owned_by("Kafka").replace("bus-Kafka", "bus"), "spec: {}");
     let pod = flow_style_manifest("v1", "Pod", &owned_by("Set"), "spec: {containers: [{name: a, image: a}]}");
-    assert_eq!(gap_ids_after_importing(&(kafka("{kafka: {replicas: 3}}") + &set + &pod)), NO_GAP_IDS);
+    assert_unsimulated(&(kafka("{kafka: {replicas: 3}}") + &set + &pod), &[]);
 }
 
 fn ingress_manifest(backend: &str) -> String {
@@ -172,25 +145,22 @@ fn a_service_or_ingress_that_reaches_no_pod_is_reported_as_not_simulated() {
     let leader =
         |metadata: &str| flow_style_manifest("v1", "Service", metadata, "spec: {selector: {app: web, track: canary}}");
     let manifests = web.clone() + &leader("name: leader");
-    assert_eq!(gap_ids_after_importing(&manifests), ["no-pods:default/leader"]);
+    assert_unsimulated(&manifests, &["no-pods:default/leader"]);
     let found = import_yaml_text(&(manifests.clone() + &ingress_manifest("{name: leader}")));
     assert_eq!(gap_ids(&found), ["no-pods:default/leader"]);
     assert!(found.scenario.contains("Ingress door reaches no pod") && !found.scenario.contains("more like it"));
-    assert_eq!(
-        gap_ids_after_importing(&(web.clone() + &ingress_manifest("{name: redirect, port: {name: use-annotation}}"))),
-        NO_GAP_IDS
-    );
+    assert_unsimulated(&(web.clone() + &ingress_manifest("{name: redirect, port: {name: use-annotation}}")), &[]);
 
     let pod = "spec: {containers: [{name: a, image: a}]}, status: {phase: Running}";
     let dump =
         web + &leader("name: leader, uid: a") + &flow_style_manifest("v1", "Pod", "name: p, labels: {app: web}", pod);
     assert!(
-        gap_ids_after_importing(&dump).is_empty()
+        gap_ids(&import_yaml_text(&dump)).is_empty()
             && lists_field_as_unsupported(&import_yaml_text(&dump), "Service leader")
     );
 
     let wanted = ObjectFilter { selector: Some(rollproof::import::Selector::default()), ..ObjectFilter::default() };
-    assert_eq!(gap_ids(&import_with_options(&manifests, &Options { wanted, ..Options::default() })), NO_GAP_IDS);
+    assert_eq!(gap_ids(&import_with_options(&manifests, &Options { wanted, ..Options::default() })), [""; 0]);
 }
 
 #[test]
@@ -201,7 +171,7 @@ fn a_service_or_pdb_that_selects_only_some_pods_is_reported_as_not_simulated() {
     };
     let pods = deployment_yaml("", "  replicas: 2\n") + &pod("a", "leader") + &pod("b", "replica");
     let leader = flow_style_manifest("v1", "Service", "name: leader", "spec: {selector: {role: leader}}");
-    assert_eq!(gap_ids_after_importing(&(pods.clone() + &leader)), ["field:default/leader:selector"]);
+    assert_unsimulated(&(pods.clone() + &leader), &["field:default/leader:selector"]);
     let spec = "spec: {minAvailable: 1, selector: {matchLabels: {role: leader}}}";
     let budget = flow_style_manifest(
         "policy/v1",
@@ -209,7 +179,7 @@ fn a_service_or_pdb_that_selects_only_some_pods_is_reported_as_not_simulated() {
         "name: b, ownerReferences: [{kind: Db, name: d}]",
         spec,
     );
-    assert_eq!(gap_ids_after_importing(&(pods + &budget)), ["field:default/b:selector"]);
+    assert_unsimulated(&(pods + &budget), &["field:default/b:selector"]);
 }
 
 #[test]
@@ -224,10 +194,10 @@ fn a_gateway_is_reported_as_not_simulated_unless_its_proxies_are_known() {
     let of_class = |class: &str| {
         let gateway =
             flow_style_manifest(api, "Gateway", "name: edge", &format!("spec: {{gatewayClassName: {class}}}"));
-        gap_ids_after_importing(&(deployment_yaml("", "") + &service_yaml("") + &route + &gateway))
+        gap_ids(&import_yaml_text(&(deployment_yaml("", "") + &service_yaml("") + &route + &gateway)))
     };
     assert_eq!(of_class("envoy"), ["gateway:default/edge"]);
-    assert_eq!(of_class("gke-l7-global-external-managed"), NO_GAP_IDS);
+    assert_eq!(of_class("gke-l7-global-external-managed"), [""; 0]);
 }
 
 #[test]
@@ -257,8 +227,7 @@ fn a_priority_class_can_forbid_preemption() {
 
 #[test]
 fn unread_files_are_reported_as_not_simulated() {
-    let home = tempfile::tempdir().unwrap();
-    for (name, text) in [
+    let home = TestDir::with_files(&[
         ("web.yaml", deployment_yaml("", "").as_str()),
         ("chart.yaml", "{{- if .Values.on }}\napiVersion: v1\nkind: Service\n{{- end }}\n"),
         ("cluster.tf", "# Production\nresource \"aws_eks_cluster\" \"main\" {}\n"),
@@ -268,9 +237,7 @@ fn unread_files_are_reported_as_not_simulated() {
             "plan.json",
             r#"{"format_version": "1.2", "terraform_version": "1.9.0", "a": [{"type": "google_container_node_pool"}]}"#,
         ),
-    ] {
-        std::fs::write(home.path().join(name), text).unwrap();
-    }
+    ]);
     let files = InputFiles::read(&[home.path().to_owned()], &mut std::io::empty()).unwrap();
     let found = import(&files, &Options::default()).unwrap();
     let short = |id: &String| format!("{}:{}", id.split(':').next().unwrap(), id.rsplit(['/', ':']).next().unwrap());
@@ -284,7 +251,7 @@ fn unread_files_are_reported_as_not_simulated() {
 #[test]
 fn pods_pinned_to_a_node_outside_the_input_are_reported_as_not_simulated() {
     for pod in ["nodeSelector: {kubernetes.io/hostname: n1}", "nodeName: n1"] {
-        assert_eq!(gap_ids_after_importing(&deployment_yaml(pod, "")), ["field:default/web:nodeSelector"], "{pod}");
+        assert_unsimulated(&deployment_yaml(pod, ""), &["field:default/web:nodeSelector"]);
     }
-    assert_eq!(gap_ids_after_importing(&deployment_yaml("nodeSelector: {disk: ssd}", "")), NO_GAP_IDS);
+    assert_unsimulated(&deployment_yaml("nodeSelector: {disk: ssd}", ""), &[]);
 }

@@ -1,16 +1,8 @@
 //! Tests of manifests that look healthy unless the import notices one risky detail.
 
-use super::{
-    InputFiles, Options, deployment_yaml, flow_style_manifest, import, import_yaml_text, imported_web_value,
-    scenario_value, service_yaml,
-};
+use super::*;
+use crate::common::TestDir;
 
-fn gap_ids_after_importing(text: &str) -> Vec<String> {
-    let json = import_yaml_text(text).json();
-    json["gaps"].as_array().unwrap().iter().map(|gap| gap["id"].as_str().unwrap().to_owned()).collect()
-}
-
-const NO_GAP_IDS: [&str; 0] = [];
 const ZONE_TOPOLOGY_KEY: &str = "topology.kubernetes.io/zone";
 const THREE_REPLICAS_YAML: &str = "  replicas: 3\n";
 const CONTAINER_WITH_CPU_REQUEST_YAML: &str = "containers: [{name: a, resources: {requests: {cpu: 100m}}}]";
@@ -32,14 +24,10 @@ fn without_nodes_anti_affinity_over_unknown_or_restricted_domains_is_flagged() {
         anti_affinity_pod_spec(ZONE_TOPOLOGY_KEY, "operator: NotIn, values: [a]"),
         anti_affinity_pod_spec("topology.kubernetes.io/region", ""),
     ] {
+        assert_unsimulated(&deployment_yaml(&pod, THREE_REPLICAS_YAML), &["field:default/web:topologyKey"]);
         assert_eq!(
-            gap_ids_after_importing(&deployment_yaml(&pod, THREE_REPLICAS_YAML)),
-            ["field:default/web:topologyKey"],
-            "{pod}"
-        );
-        assert_eq!(
-            gap_ids_after_importing(&deployment_yaml(&pod, "")),
-            NO_GAP_IDS,
+            gap_ids(&import_yaml_text(&deployment_yaml(&pod, ""))),
+            [""; 0],
             "one pod needs only one domain: {pod}"
         );
     }
@@ -48,7 +36,7 @@ fn without_nodes_anti_affinity_over_unknown_or_restricted_domains_is_flagged() {
         anti_affinity_pod_spec(ZONE_TOPOLOGY_KEY, "operator: In, values: [a, b, c]"),
         anti_affinity_pod_spec("kubernetes.io/hostname", "operator: In, values: [a]"),
     ] {
-        assert_eq!(gap_ids_after_importing(&deployment_yaml(&pod, THREE_REPLICAS_YAML)), NO_GAP_IDS, "{pod}");
+        assert_unsimulated(&deployment_yaml(&pod, THREE_REPLICAS_YAML), &[]);
     }
 }
 
@@ -56,10 +44,10 @@ fn without_nodes_anti_affinity_over_unknown_or_restricted_domains_is_flagged() {
 fn a_probe_on_an_undefined_port_name_is_flagged_if_it_keeps_the_pods_unready() {
     let with = |probe: &str| {
         let other = "{name: b, ports: [{name: admin, containerPort: 81}]}";
-        gap_ids_after_importing(&deployment_yaml(
+        gap_ids(&import_yaml_text(&deployment_yaml(
             &format!("containers: [{{name: a, ports: [{{name: http}}], {probe}}}, {other}]"),
             "",
-        ))
+        )))
     };
     for probe in ["readinessProbe: {httpGet: {port: htp}}", "startupProbe: {tcpSocket: {port: admin}}"] {
         assert_eq!(with(probe), ["field:default/web:port"], "{probe}");
@@ -69,7 +57,7 @@ fn a_probe_on_an_undefined_port_name_is_flagged_if_it_keeps_the_pods_unready() {
         "readinessProbe: {httpGet: {port: 9000}}",
         "livenessProbe: {httpGet: {port: htp}}",
     ] {
-        assert_eq!(with(probe), NO_GAP_IDS, "{probe}");
+        assert_eq!(with(probe), [""; 0], "{probe}");
     }
 }
 
@@ -108,14 +96,14 @@ fn an_autoscaled_manifest_has_the_minimum_number_of_replicas() {
     );
     let live = deployment_yaml(CONTAINER_WITH_CPU_REQUEST_YAML, THREE_REPLICAS_YAML)
         .replace("{name: web}", "{name: web, uid: a}");
-    assert_eq!(imported_web_value(&(live + &hpa_manifest("Deployment", 1)), "replicas"), "3");
+    assert_web_value(&(live + &hpa_manifest("Deployment", 1)), "replicas", "3");
 }
 
 #[test]
 fn a_keda_cpu_trigger_is_one_autoscaler_even_with_its_hpa() {
     let trigger = "minReplicaCount: 2, triggers: [{type: cpu, metricType: Utilization, metadata: {value: '60'}}]";
     let text = deployment_yaml(CONTAINER_WITH_CPU_REQUEST_YAML, "") + &keda_scaled_object_manifest("", trigger);
-    assert_eq!(imported_web_value(&text, "hpa"), "{ min = 2, max = 100, target_cpu = 0.60 }");
+    assert_web_value(&text, "hpa", "{ min = 2, max = 100, target_cpu = 0.60 }");
     assert_eq!(import_yaml_text(&(text + &hpa_manifest("Deployment", 2))).scenario.matches("\nhpa = ").count(), 1);
     let unreadable = deployment_yaml("", "") + &keda_scaled_object_manifest("", "minReplicaCount: two");
     let error = import(&InputFiles::of_text("a.yaml", &unreadable).unwrap(), &Options::default()).unwrap_err();
@@ -131,30 +119,27 @@ fn pdb_manifest(metadata: &str, selector: &str) -> String {
 fn pdb_that_misses_its_workload_by_an_omitted_namespace_or_a_typo_is_flagged() {
     let (plain, labels) = (deployment_yaml("", THREE_REPLICAS_YAML), "matchLabels: {app: web}");
     let in_shop = plain.replace("{name: web}", "{name: web, namespace: shop}");
-    assert_eq!(
-        gap_ids_after_importing(&(in_shop.clone() + &pdb_manifest("name: b", labels))),
-        ["field:default/b:namespace"]
+    assert_unsimulated(&(in_shop.clone() + &pdb_manifest("name: b", labels)), &["field:default/b:namespace"]);
+    assert_unsimulated(
+        &(plain.clone() + &pdb_manifest("name: b, namespace: shop", labels)),
+        &["field:shop/b:namespace"],
     );
-    assert_eq!(
-        gap_ids_after_importing(&(plain.clone() + &pdb_manifest("name: b, namespace: shop", labels))),
-        ["field:shop/b:namespace"]
-    );
-    assert_eq!(gap_ids_after_importing(&(in_shop + &pdb_manifest("name: b, namespace: other", labels))), NO_GAP_IDS);
+    assert_unsimulated(&(in_shop + &pdb_manifest("name: b, namespace: other", labels)), &[]);
     let misspelled = pdb_manifest("name: b", "matchExpressions: [{key: app, operator: exists}]");
-    assert_eq!(gap_ids_after_importing(&(plain + &misspelled)), ["field:default/b:operator"]);
+    assert_unsimulated(&(plain + &misspelled), &["field:default/b:operator"]);
 }
 
 #[test]
 fn a_terminating_pod_with_a_finalizer_is_reported_as_not_simulated() {
     let with = |finalizer: &str| {
         let metadata = format!("name: old, deletionTimestamp: '2025-01-01T00:00:00Z', finalizers: [{finalizer}]");
-        gap_ids_after_importing(
+        gap_ids(&import_yaml_text(
             &(deployment_yaml("", "")
                 + &flow_style_manifest("v1", "Pod", &metadata, "spec: {nodeName: a, containers: [{name: a}]}")),
-        )
+        ))
     };
     assert_eq!(with("example.com/hold"), ["field:default/old:finalizers"]);
-    assert_eq!(with("batch.kubernetes.io/job-tracking"), NO_GAP_IDS);
+    assert_eq!(with("batch.kubernetes.io/job-tracking"), [""; 0]);
 }
 
 #[test]
@@ -169,38 +154,37 @@ fn a_helm_test_pod_is_not_a_workload() {
 #[test]
 fn an_application_port_with_a_monitoring_word_in_its_name_has_clients() {
     let text = deployment_yaml("", "") + &service_yaml(", type: LoadBalancer, ports: [{name: health-api, port: 80}]");
-    assert_eq!(imported_web_value(&text, "traffic.users"), "{ from = \"outside\", rps = 10 }");
+    assert_web_value(&text, "traffic.users", "{ from = \"outside\", rps = 10 }");
 }
 
 #[test]
 fn of_two_load_balancers_the_one_with_local_traffic_policy_is_simulated() {
     let local = service_yaml(", type: LoadBalancer, externalTrafficPolicy: Local").replace("{name: web}", "{name: z}");
     let text = deployment_yaml("", "") + &service_yaml(", type: LoadBalancer") + &local;
-    assert_eq!(imported_web_value(&text, "load_balancer.external_traffic_policy"), "\"Local\"");
+    assert_web_value(&text, "load_balancer.external_traffic_policy", "\"Local\"");
 }
 
 #[test]
 fn resources_that_generate_other_objects_are_reported_as_not_simulated() {
     let with = |api, kind, metadata| {
-        gap_ids_after_importing(&(deployment_yaml("", "") + &flow_style_manifest(api, kind, metadata, "spec: {a: b}")))
+        gap_ids(&import_yaml_text(
+            &(deployment_yaml("", "") + &flow_style_manifest(api, kind, metadata, "spec: {a: b}")),
+        ))
     };
     assert_eq!(with("helm.cattle.io/v1", "HelmChart", "name: a"), ["unrendered:all.yaml"]);
     assert_eq!(with("template.openshift.io/v1", "Template", "name: a"), ["unrendered:all.yaml"]);
-    assert_eq!(with("helm.cattle.io/v1", "HelmChart", "name: a, uid: b"), NO_GAP_IDS);
+    assert_eq!(with("helm.cattle.io/v1", "HelmChart", "name: a, uid: b"), [""; 0]);
     assert_eq!(with("flagger.app/v1beta1", "Canary", "name: a"), ["operator:default/a:Canary"]);
 }
 
 #[test]
 fn a_manifest_template_in_a_directory_is_reported_as_not_simulated() {
-    let folder = tempfile::tempdir().unwrap();
     let template = pdb_manifest("name: '{{ name }}'", "");
-    for (name, text) in [
+    let folder = TestDir::with_files(&[
         ("web.yaml", deployment_yaml("", "").as_str()),
         ("pdb.yaml.j2", &template),
         ("config.yaml.j2", "port: {{ port }}"),
-    ] {
-        std::fs::write(folder.path().join(name), text).unwrap();
-    }
+    ]);
     let files = InputFiles::read(&[folder.path().to_owned()], &mut std::io::empty()).unwrap();
     let json = import(&files, &Options::default()).unwrap().json();
     let ids: Vec<&str> = json["gaps"].as_array().unwrap().iter().map(|gap| gap["id"].as_str().unwrap()).collect();

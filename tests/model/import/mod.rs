@@ -17,15 +17,7 @@ mod traffic;
 
 use rollproof::import::{Imported, InputFiles, ObjectFilter, Options, import};
 
-/// Imports a YAML text with the default options, and panics on an error.
-fn import_yaml_text(text: &str) -> Imported {
-    import_with_options(text, &Options::default())
-}
-
-fn import_with_options(text: &str, options: &Options) -> Imported {
-    let files = InputFiles::of_text("all.yaml", text).unwrap_or_else(|error| panic!("{error}\n{text}"));
-    import(&files, options).unwrap_or_else(|error| panic!("{error}\n{text}"))
-}
+use crate::common::{flow_style_manifest, import_with_options, import_yaml_text};
 
 /// A `key = value` line of an imported scenario.
 struct ScenarioRow {
@@ -80,11 +72,6 @@ fn imported_web_value(manifests: &str, key: &str) -> String {
     scenario_value(&import_yaml_text(manifests), "[app.web]", key).unwrap_or_else(|| "unset".to_owned())
 }
 
-/// A document in flow style; `other_fields` holds its other top-level fields.
-fn flow_style_manifest(api_version: &str, kind: &str, metadata: &str, other_fields: &str) -> String {
-    format!("---\n{{apiVersion: {api_version}, kind: {kind}, metadata: {{{metadata}}}, {other_fields}}}\n")
-}
-
 /// Whether a key of `[app.web]` has an assumed value.
 fn is_web_key_assumed(imported: &Imported, key: &str) -> bool {
     scenario_rows(imported).iter().any(|row| row.header == "[app.web]" && row.key == key && row.is_assumed)
@@ -115,4 +102,26 @@ fn workload_yaml(kind: &str, pod_spec: &str, spec: &str) -> String {
 /// Returns the manifest of a Service that selects `web`, with these extra fields in its `spec`.
 fn service_yaml(spec: &str) -> String {
     format!("---\napiVersion: v1\nkind: Service\nmetadata: {{name: web}}\nspec: {{selector: {{app: web}}{spec}}}\n")
+}
+
+/// Returns the ids of the input that the import could not simulate, and asserts that the scenario lists each.
+fn gap_ids(imported: &Imported) -> Vec<String> {
+    let json = imported.json();
+    let gaps = json["gaps"].as_array().unwrap().iter();
+    let ids: Vec<String> = gaps.map(|gap| gap["id"].as_str().unwrap().to_owned()).collect();
+    assert_eq!(imported.scenario.matches("\n[[gap]]\n").count(), ids.len());
+    assert!(ids.iter().all(|id| imported.scenario.contains(&format!("id = \"{id}\""))), "{}", imported.scenario);
+    ids
+}
+
+/// Imports `manifests`, and asserts the ids of exactly the input that could not be simulated.
+#[track_caller]
+fn assert_unsimulated(manifests: &str, expected_ids: &[&str]) {
+    assert_eq!(gap_ids(&import_yaml_text(manifests)), expected_ids, "{manifests}");
+}
+
+/// Imports `manifests`, and asserts the TOML value of `key` for the workload `web` (`unset` if it is absent).
+#[track_caller]
+fn assert_web_value(manifests: &str, key: &str, expected: &str) {
+    assert_eq!(imported_web_value(manifests, key), expected, "{key} of:\n{manifests}");
 }

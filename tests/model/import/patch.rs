@@ -1,15 +1,14 @@
 //! Each test patches small manifests, and checks the written files and the scenario of the patched objects.
 
 use std::sync::LazyLock;
-use std::sync::atomic::AtomicBool;
 
 use rollproof::Scenario;
 use rollproof::import::{Imported, InputFiles, Options, import};
 use rollproof::prove::advise::{Advice, AdviseOptions, AdvisedChange, SeedResults, advise};
 use rollproof::prove::patch::Patch;
-use rollproof::prove::{ExecOptions, NoJournal};
 
 use super::{flow_style_manifest, scenario_value};
+use crate::common::exec_options;
 
 const WEB_CONTAINER_YAML: &str = "{name: web, image: shop/web, ports: [{name: http, containerPort: 8080}]}";
 const CLUSTER_IP_SPEC_YAML: &str = "ports: [{port: 80, targetPort: http}]";
@@ -58,12 +57,9 @@ fn scenario_at_minor_version(minor: u16) -> Scenario {
 
 /// Advice whose changes the tests replace. Only `advise` can construct the type.
 static BASE_ADVICE: LazyLock<Advice> = LazyLock::new(|| {
-    let stop = AtomicBool::new(false);
-    let mut work =
-        ExecOptions { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
     let mut question = AdviseOptions::default();
     question.seeds = 1;
-    advise(&scenario_at_minor_version(33), &question, &mut work).unwrap()
+    advise(&scenario_at_minor_version(33), &question, &mut exec_options(1)).unwrap()
 });
 
 fn patch_for_minor_version(minor: u16, manifests: &str, assignments: &[&str]) -> PatchResult {

@@ -29,13 +29,13 @@ fn a_pre_stop_hook_that_cannot_run_adds_no_delay_and_is_reported() {
     let node = |version| {
         flow_style_manifest("v1", "Node", "name: a", &format!("status: {{nodeInfo: {{kubeletVersion: {version}}}}}"))
     };
-    assert_eq!(imported_web_value(&(native.clone() + &node("v1.30.0")), "pre_stop"), "\"10s\"");
+    assert_web_value(&(native.clone() + &node("v1.30.0")), "pre_stop", "\"10s\"");
     let one_word = deployment_with_service("{name: web, lifecycle: {preStop: {exec: {command: [sleep 15]}}}}");
     let no_shell = deployment_with_service(
         "{name: web, image: distroless/static, lifecycle: {preStop: {exec: {command: [sh, -c, sleep 9]}}}}",
     );
     for text in [native + &node("v1.28.4"), one_word, no_shell] {
-        assert_eq!(imported_web_value(&text, "pre_stop"), "\"0s\"");
+        assert_web_value(&text, "pre_stop", "\"0s\"");
         assert!(
             import_yaml_text(&text)
                 .messages
@@ -80,7 +80,7 @@ fn live_pod_manifest(name: &str, ready_at: &str) -> String {
 fn live_pods_show_the_start_up_time_to_within_one_probe_period() {
     let probed = deployment_with_service("{name: web, readinessProbe: {periodSeconds: 5}}");
     let slow = probed.clone() + &live_pod_manifest("a", "10:00:37") + &live_pod_manifest("recovered", "14:00:00");
-    assert_eq!(imported_web_value(&slow, "start_up"), "{ uniform = [\"32s\", \"37s\"] }");
+    assert_web_value(&slow, "start_up", "{ uniform = [\"32s\", \"37s\"] }");
     assert!(!is_web_key_assumed(&import_yaml_text(&slow), "start_up"));
     assert!(is_web_key_assumed(&import_yaml_text(&probed), "start_up"));
     let unprobed = deployment_with_service("{name: web}") + &live_pod_manifest("a", "10:00:37");
@@ -91,13 +91,11 @@ fn live_pods_show_the_start_up_time_to_within_one_probe_period() {
 fn a_measured_start_up_does_not_fail_the_liveness_probe_that_the_live_pods_passed() {
     let text =
         deployment_with_service("{name: web, readinessProbe: {periodSeconds: 5}, livenessProbe: {periodSeconds: 5}}");
-    assert_eq!(
-        imported_web_value(&(text.clone() + &live_pod_manifest("a", "10:00:08")), "liveness"),
-        "{ period = \"5s\" }"
-    );
-    assert_eq!(
-        imported_web_value(&(text + &live_pod_manifest("a", "10:01:00")), "liveness"),
-        "{ initial_delay = \"60s\", period = \"5s\" }"
+    assert_web_value(&(text.clone() + &live_pod_manifest("a", "10:00:08")), "liveness", "{ period = \"5s\" }");
+    assert_web_value(
+        &(text + &live_pod_manifest("a", "10:01:00")),
+        "liveness",
+        "{ initial_delay = \"60s\", period = \"5s\" }",
     );
 }
 
@@ -180,5 +178,5 @@ fn pdb_for_the_only_pod_with_a_run_time_label_blocks_evictions() {
     let text = deployment_yaml("", "  replicas: 2\n")
         + &pods
         + &flow_style_manifest("policy/v1", "PodDisruptionBudget", "name: b", spec);
-    assert_eq!(imported_web_value(&text, "pdb"), "{ max_unavailable = 0 }");
+    assert_web_value(&text, "pdb", "{ max_unavailable = 0 }");
 }

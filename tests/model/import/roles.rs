@@ -1,8 +1,8 @@
 //! Tests of how a workload's `role` is inferred from its manifest.
 
 use super::{
-    deployment_yaml, flow_style_manifest, import_yaml_text, imported_web_value, scenario_value, service_yaml,
-    workload_yaml,
+    assert_web_value, deployment_yaml, flow_style_manifest, import_yaml_text, imported_web_value, scenario_value,
+    service_yaml, workload_yaml,
 };
 
 /// The role of a Deployment `web` behind a Service, without quotes.
@@ -82,7 +82,7 @@ fn one_replica_that_cannot_overlap_with_another_is_a_singleton() {
     assert_eq!(inferred_workload_role(&host_path(", readOnly: true"), ""), "unset");
     let shared =
         flow_style_manifest("v1", "PersistentVolumeClaim", "name: data", "spec: {accessModes: [ReadWriteMany]}");
-    assert_eq!(imported_web_value(&(deployment_yaml(claim, "") + &service_yaml("") + &shared), "role"), "unset");
+    assert_web_value(&(deployment_yaml(claim, "") + &service_yaml("") + &shared), "role", "unset");
     assert_eq!(
         imported_web_value(&deployment_yaml("", ""), "role"),
         "\"singleton\"",
@@ -101,13 +101,13 @@ fn a_controller_is_a_singleton_unless_it_elects_a_leader() {
 
 #[test]
 fn role_is_inferred_from_kind_namespace_or_webhook_with_the_evidence_in_a_comment() {
-    assert_eq!(imported_web_value(&workload_yaml("DaemonSet", "", ""), "role"), "\"add-on\"");
-    assert_eq!(imported_web_value(&workload_yaml("StatefulSet", "", "  replicas: 3\n"), "role"), "\"data-store\"");
+    assert_web_value(&workload_yaml("DaemonSet", "", ""), "role", "\"add-on\"");
+    assert_web_value(&workload_yaml("StatefulSet", "", "  replicas: 3\n"), "role", "\"data-store\"");
     let pair = deployment_yaml("", "  replicas: 2\n");
     let system = import_yaml_text(&pair.replace("{name: web}", "{name: web, namespace: kube-system}"));
     assert_eq!(scenario_value(&system, "[app.web]", "role").as_deref(), Some("\"add-on\""));
     let webhook = pair + &service_yaml(", ports: [{name: webhook, port: 443}]");
-    assert_eq!(imported_web_value(&webhook, "role"), "\"webhook\"");
+    assert_web_value(&webhook, "role", "\"webhook\"");
     let redis = import_yaml_text(&deployment_yaml("containers: [{name: web, image: 'redis:7'}]", ""));
     assert!(redis.scenario.contains("role = \"data-store\"  # assumed: the image `redis` indicates a data store"));
 }

@@ -2,7 +2,6 @@
 
 mod plans;
 
-use crate::common::{assert_conserved, finished};
 use plans::{RandomScenario, any_scenario};
 use proptest::prelude::*;
 use rollproof::observe::trace::Trace;
@@ -12,6 +11,8 @@ use rollproof::sim::outcome::{Outcome, Requests, Share, UpgradeResult, Verdict};
 use rollproof::sim::{self, FinishedRun, RunError, RunOptions};
 use rollproof::strategy::{CATALOG, TargetVersionUse};
 use rollproof::world::fact::Fact;
+
+use crate::common::{assert_conserved, parse, run};
 
 /// An upper bound on the events of these small scenarios in six simulated hours, excluding traffic.
 const MAX_EVENTS_WITHOUT_TRAFFIC: u64 = 300_000;
@@ -29,10 +30,7 @@ fn fixed_seed_config() -> ProptestConfig {
 }
 
 fn parse_scenario(text: &str) -> Scenario {
-    match scenario::parse("random.toml", text, &[], None) {
-        Ok(scenario) => scenario,
-        Err(refused) => panic!("{refused}\n{text}"),
-    }
+    parse("random.toml", text, &[])
 }
 
 /// Runs one seed with a trace. Returns `None` if the cluster never becomes healthy, as when the pods do not fit.
@@ -186,7 +184,7 @@ proptest! {
         if upgrades && outcome.upgrade.result == UpgradeResult::Completed {
             assert_upgraded(&scenario, &trace);
         }
-        let again = finished(&scenario, seed, false).outcome;
+        let again = run(&scenario, seed);
         prop_assert_eq!((&again.digest, again.events), (&outcome.digest, outcome.events));
         prop_assert_eq!(&again.requests, &outcome.requests);
     }
@@ -274,7 +272,7 @@ proptest! {
         // After the upgrade, the run waits for workloads to recover, possibly until the time limit.
         let ended = before.sim_seconds < plan.horizon_s();
         if ended && before.reasons.iter().all(|reason| reason.law != "limit") {
-            let after = finished(&parse_scenario(&plan.with_a_longer_horizon().toml()), seed, false).outcome;
+            let after = run(&parse_scenario(&plan.with_a_longer_horizon().toml()), seed);
             prop_assert_eq!((&before.digest, before.events), (&after.digest, after.events));
         }
     }

@@ -5,7 +5,7 @@ use rollproof::sim::outcome::{UpgradeResult, Verdict};
 use rollproof::world::fact::Fact;
 use rollproof::world::ids::NodeId;
 
-use super::{load_with_strategy, run, simulate};
+use crate::common::{load_with_strategy, run, run_traced};
 
 /// The blue-green strategies, each with its setting for the soak time before the old pool is deleted.
 const BLUE_GREEN_STRATEGIES: [(&str, &str); 3] = [
@@ -36,11 +36,10 @@ fn blue_green_rolls_back_during_drain_or_soak_without_new_nodes() {
     for (name, soak) in BLUE_GREEN_STRATEGIES {
         let soak = format!("strategy.{soak}=\"1h\"");
         for when in ["strategy.rollback_after=\"10m\"", "strategy.cancel_after=\"1m\""] {
-            let back = simulate(&load_with_strategy("book-ch18", name, &[&soak, when]), 1, true);
-            assert_eq!(back.outcome.upgrade.result, UpgradeResult::Failed, "{name} {when}");
-            let blocker = back.outcome.upgrade.blocker.as_deref().unwrap_or_default();
+            let (outcome, trace) = run_traced(&load_with_strategy("book-ch18", name, &[&soak, when]), 1);
+            assert_eq!(outcome.upgrade.result, UpgradeResult::Failed, "{name} {when}");
+            let blocker = outcome.upgrade.blocker.as_deref().unwrap_or_default();
             assert!(blocker.contains("rolled back"), "{name} {when}: {blocker}");
-            let trace = back.trace.expect("it was kept");
             let uncordoned = |fact: Fact| matches!(fact, Fact::NodeCordoned { unschedulable: false, .. });
             let undone = trace.records.iter().rposition(|record| uncordoned(record.fact));
             let undone = undone.unwrap_or_else(|| panic!("{name} {when} uncordons blue"));
@@ -83,10 +82,9 @@ fn gke_rollback_ignores_pdbs_unless_respect_pdb_is_set() {
 fn failed_eks_control_plane_update_rolls_back_before_any_node_group() {
     // Source: EKS user guide, "Update existing cluster to new Kubernetes version".
     let full = "fault=[{ kind = \"zone-capacity\", target = \"zone-3\", at = \"2m\", lasting = \"90m\" }]";
-    let back = simulate(&load_with_strategy("book-ch18", "eks-managed", &[full]), 1, true);
-    let blocker = back.outcome.upgrade.blocker.as_deref().unwrap_or_default();
+    let (outcome, trace) = run_traced(&load_with_strategy("book-ch18", "eks-managed", &[full]), 1);
+    let blocker = outcome.upgrade.blocker.as_deref().unwrap_or_default();
     assert!(blocker.contains("masters was rolled back"), "{blocker}");
-    let trace = back.trace.expect("it was kept");
     let workers = trace.records.iter().filter(|record| match record.fact {
         Fact::MachineLaunched { node } => trace.names.nodes[node].starts_with("workers"),
         _ => false,

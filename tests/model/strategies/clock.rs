@@ -2,13 +2,14 @@
 
 use rollproof::scenario;
 
-use super::{load_with_strategy, path, run, simulate, strategy_names};
+use super::{path, strategy_names};
+use crate::common::{finished, load_with_strategy, run};
 
 #[test]
 fn same_seed_gives_the_same_trace_with_every_strategy() {
     for name in strategy_names() {
         let scenario = load_with_strategy("book-ch18", name, &[]);
-        let (one, other) = (simulate(&scenario, 7, true), simulate(&scenario, 7, true));
+        let (one, other) = (finished(&scenario, 7, true), finished(&scenario, 7, true));
         assert_eq!(one.outcome.digest, other.outcome.digest, "{name}");
         assert_eq!(one.trace.map(|trace| trace.records), other.trace.map(|trace| trace.records), "{name}");
         assert_eq!(run(&scenario, 7).digest, one.outcome.digest, "{name}: kept or not");

@@ -2,7 +2,8 @@
 
 use rollproof::sim::outcome::{Outcome, UpgradeResult};
 
-use super::{load_shipped, load_with_strategy, longest_phase, run};
+use super::longest_phase;
+use crate::common::{load, load_with_strategy, run};
 
 /// Permanently powers off a worker during the first worker's upgrade, so that a node of the same group is never Ready
 /// again.
@@ -178,14 +179,14 @@ fn overlapping_pdbs_block_evictions_but_not_deletions() {
 
 #[test]
 fn an_upgrade_that_a_pdb_stops_is_reported_as_blocked_by_a_pdb() {
-    let stalled = load_shipped("stuck-pdb", &[]);
+    let stalled = load("stuck-pdb", &[]);
     let timed_out = load_with_strategy("stuck-pdb", "kops", &[]);
     let rejected = load_with_strategy("stuck-pdb", "aks-rolling", &["app.web.pdb={ max_unavailable = 0 }"]);
-    let overlapping = load_shipped("strategies/kubeadm-worst", &[]);
+    let overlapping = load("strategies/kubeadm-worst", &[]);
     for scenario in [stalled, timed_out, rejected, overlapping] {
         let upgrade = run(&scenario, 1).upgrade;
         assert!(upgrade.is_blocked_by_pdb(), "{}: {:?}", scenario.strategy.name(), upgrade.blocker);
     }
-    let upgrade = run(&load_shipped("strategies/talos-k8s-worst", &[]), 1).upgrade;
+    let upgrade = run(&load("strategies/talos-k8s-worst", &[]), 1).upgrade;
     assert!(upgrade.blocker.is_some() && !upgrade.is_blocked_by_pdb(), "{:?}", upgrade.blocker);
 }

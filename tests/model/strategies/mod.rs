@@ -13,36 +13,11 @@ mod table;
 
 use std::collections::BTreeSet;
 
-use crate::common::{self, assert_conserved, path};
-use rollproof::scenario::{self, Scenario};
+use rollproof::scenario;
 use rollproof::sim::outcome::{Outcome, UpgradeResult, Verdict};
-use rollproof::sim::{self, FinishedRun, RunOptions};
 use rollproof::strategy::CATALOG;
 
-/// Loads a shipped scenario with its own strategy, with overrides.
-fn load_shipped(name: &str, overrides: &[&str]) -> Scenario {
-    common::load(name, overrides)
-}
-
-/// Loads a shipped scenario with another strategy, with overrides.
-fn load_with_strategy(name: &str, strategy: &str, overrides: &[&str]) -> Scenario {
-    let overrides: Vec<String> = overrides.iter().map(|&text| text.to_owned()).collect();
-    match scenario::load(&path(name), &overrides, Some(strategy)) {
-        Ok(scenario) => scenario,
-        Err(refused) => panic!("{name} under {strategy} does not load:\n{refused}"),
-    }
-}
-
-fn simulate(scenario: &Scenario, seed: u64, trace: bool) -> FinishedRun {
-    match sim::run(scenario, seed, RunOptions { trace, ..RunOptions::default() }) {
-        Ok(finished) => finished,
-        Err(error) => panic!("{}, seed {seed}: {error}", scenario.strategy.name()),
-    }
-}
-
-fn run(scenario: &Scenario, seed: u64) -> Outcome {
-    simulate(scenario, seed, false).outcome
-}
+use crate::common::{load_with_strategy, parse, path, run};
 
 fn violated_invariants(outcome: &Outcome) -> Vec<&str> {
     let mut laws: Vec<&str> = outcome.reasons.iter().map(|reason| reason.law.as_str()).collect();
@@ -51,7 +26,7 @@ fn violated_invariants(outcome: &Outcome) -> Vec<&str> {
 }
 
 /// The names of all strategies except `plan`, which needs user-defined stages.
-fn strategy_names() -> impl Iterator<Item = &'static str> {
+pub(crate) fn strategy_names() -> impl Iterator<Item = &'static str> {
     CATALOG.iter().map(|strategy| strategy.entry.name).filter(|name| !["plan", "runbook"].contains(name))
 }
 
@@ -115,7 +90,6 @@ fn every_strategy_completes_with_only_its_known_violations() {
         let scenario = load_with_strategy("book-ch18", name, &[]);
         for seed in 1..=3 {
             let outcome = run(&scenario, seed);
-            assert_conserved(&outcome);
             assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{name}: {:?}", outcome.upgrade.blocker);
             let found = violated_invariants(&outcome);
             assert!(
@@ -143,7 +117,6 @@ fn violations_over_100_seeds_are_exactly_the_known_ones() {
         let mut broken = BTreeSet::new();
         for seed in 1..=seeds {
             let outcome = run(&scenario, seed);
-            assert_conserved(&outcome);
             assert_ne!(outcome.verdict, Verdict::Undecided, "{name}, seed {seed}: {:?}", outcome.reasons);
             let found = violated_invariants(&outcome);
             assert!(
@@ -185,7 +158,7 @@ fn single_replica_has_an_outage_and_a_long_prestop_hook_prevents_loss() {
 #[test]
 fn custom_plan_passes_and_invalid_edits_of_it_are_rejected() {
     let text = std::fs::read_to_string(path("own-plan")).expect("it is shipped");
-    let scenario = scenario::parse("own-plan.toml", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
+    let scenario = parse("own-plan.toml", &text, &[]);
     for seed in 1..=10 {
         let outcome = run(&scenario, seed);
         assert_eq!(outcome.verdict, Verdict::Holds, "seed {seed}: {:?}", outcome.reasons);

@@ -9,7 +9,8 @@ use std::path::PathBuf;
 use rollproof::sim::outcome::Verdict;
 use rollproof::strategy::CATALOG;
 
-use super::{load_shipped, run, violated_invariants};
+use super::violated_invariants;
+use crate::common::{load, repository_root, run};
 
 /// A strategy's name as it appears in scenario file names, with dashes instead of dots.
 fn strategy_file_name_prefix(strategy: &str) -> String {
@@ -24,7 +25,7 @@ struct ExpectedResult {
 }
 
 fn scenarios_dir() -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("scenarios/strategies")
+    repository_root().join("scenarios/strategies")
 }
 
 fn scenario_names() -> Vec<String> {
@@ -71,7 +72,7 @@ fn every_scenario_of_a_strategy_ends_as_its_comment_says() {
             claim.invariants_hold == claim.violated_invariants.is_empty(),
             "{name} expects neither `holds` nor `refuted (LAWS)`"
         );
-        let scenario = load_shipped(&format!("strategies/{name}"), &[]);
+        let scenario = load(&format!("strategies/{name}"), &[]);
         assert!(
             name.starts_with(&strategy_file_name_prefix(scenario.strategy.name())),
             "{name} is about {}",

@@ -3,7 +3,7 @@
 
 use std::fmt::Write;
 
-use super::{load_with_strategy, run};
+use crate::common::{load_with_strategy, run};
 
 fn upgrade_steps_text(strategy: &str) -> String {
     let outcome = run(&load_with_strategy("book-ch18", strategy, &[]), 1);

@@ -11,7 +11,8 @@ use rollproof::strategy::CATALOG;
 use rollproof::world::fact::{Fact, StepPhase, UpgradeUnit};
 use rollproof::world::ids::{MasterId, NodeId};
 
-use super::{load_with_strategy, longest_phase, run, simulate, strategy_names};
+use super::{longest_phase, strategy_names};
+use crate::common::{finished, load_with_strategy, run, trace_of};
 
 const STRATEGY_PAGE_INTRO_MARKDOWN: &str = "# How the upgrade strategies differ
 
@@ -227,10 +228,10 @@ fn rollback_column(name: &str) -> &'static str {
 
 fn measure_strategy(name: &'static str) -> StrategyRow {
     let scenario: Scenario = load_with_strategy("book-ch18", name, &[]);
-    let run_of_the_book = simulate(&scenario, 1, true);
+    let run_of_the_book = finished(&scenario, 1, true);
     let (trace, outcome): (Trace, Outcome) = (run_of_the_book.trace.expect("it was kept"), run_of_the_book.outcome);
     let (out, mut order) = drain_concurrency_and_order(&trace);
-    let other = |seed| drain_concurrency_and_order(&simulate(&scenario, seed, true).trace.expect("it was kept")).1;
+    let other = |seed| drain_concurrency_and_order(&trace_of(&scenario, seed)).1;
     if (2..=4).any(|seed| other(seed) != order) {
         order = "any".to_owned();
     }
@@ -296,7 +297,7 @@ fn strategy_differences_page_is_up_to_date() {
     let rows: Vec<StrategyRow> = tools.map(measure_strategy).collect();
     let page = render_page(&rows);
     assert!(page.lines().all(|line| line.chars().count() <= 80), "it fits a terminal:\n{page}");
-    let path = std::path::PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("src/strategy/differences.md");
+    let path = crate::common::repository_root().join("src/strategy/differences.md");
     if std::env::var_os("BLESS").is_some() {
         std::fs::write(&path, &page).expect("the page can be written");
     }
