@@ -43,7 +43,6 @@ fn main() {
     outcome.reasons.iter().for_each(|reason| println!("{}: {}", reason.law, reason.message));
 }
 
-/// Multiplies the scenario's worker nodes and workloads by `scale_factor`.
 fn scaled_scenario(text: &str, scale_factor: u64) -> String {
     let app = text.lines().find_map(|line| line.strip_prefix("app-002")).expect("it has a second app");
     let apps = text.matches("replicas = 500").count() as u64;
@@ -55,7 +54,6 @@ fn scaled_scenario(text: &str, scale_factor: u64) -> String {
     )
 }
 
-/// The peak resident set size of this process.
 fn peak_resident_memory_bytes() -> Option<u64> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;

@@ -16,7 +16,7 @@ use rollproof::scenario::{self, Scenario};
 use rollproof::sim::{self, RunOptions};
 use rollproof::strategy::CATALOG;
 
-/// Seeds per sweep: a tenth of the 10,000 in the performance target.
+/// Number of seeds in the parallel benchmark of one scenario: a tenth of the 10,000 that the performance target names.
 const SEEDS_PER_SWEEP: u64 = 1_000;
 
 fn main() {
@@ -34,8 +34,8 @@ fn main() {
     bench_last_shell_command(book);
 }
 
-/// Performance target: the shell answers within 50 ms. It simulates the whole session for each command, so the worst
-/// case is the last command of a complete upgrade.
+/// Times `rollproof shell`, which should answer within 50 ms. It simulates the whole session again for each command, so
+/// the worst case is the last command of a complete upgrade.
 fn bench_last_shell_command(cluster: Scenario) {
     let stop = AtomicBool::new(false);
     let mut session = Session::new(cluster, 1);
@@ -48,7 +48,6 @@ fn bench_last_shell_command(cluster: Scenario) {
     });
 }
 
-/// Times single runs, each with a new seed.
 fn bench_runs_with_new_seeds(name: &str, scenario: &Scenario) {
     let mut seed = 0;
     time(name, || {
@@ -57,12 +56,10 @@ fn bench_runs_with_new_seeds(name: &str, scenario: &Scenario) {
     });
 }
 
-/// Loads one of the example scenarios in `scenarios/`.
 fn load_scenario(name: &str) -> Scenario {
     load_with_strategy(name, None)
 }
 
-/// Loads one of the example scenarios in `scenarios/`, optionally with another upgrade strategy.
 fn load_with_strategy(name: &str, strategy: Option<&str>) -> Scenario {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("scenarios").join(format!("{name}.toml"));
     match scenario::load(&path, &[], strategy) {

@@ -120,13 +120,13 @@ fn modules_import_only_lower_layers() {
     for (path, text) in read_source_files() {
         let package = top_level_module(&path);
         let Some(floor) = layer_of(&package) else { continue };
-        for named in path_segments_after("crate::", &text).union(&path_segments_after("rollproof::", &text)) {
-            // The `ids!` macro belongs to `base`. Any other name that is not a module is a crate-root re-export, which
-            // counts as `api`.
-            let named = if named == "ids" { "base" } else { named };
-            let below = layer_of(named).or(layer_of("api")).expect("api has a layer");
-            if named != package && below >= floor && (package != "api" || layer_of(named).is_some()) {
-                wrong.push(format!("{}: imports {named}", path.display()));
+        for imported in path_segments_after("crate::", &text).union(&path_segments_after("rollproof::", &text)) {
+            // The exported `ids!` macro is defined in the module `base`. Any other name after `crate::` that is not a
+            // module is a re-export, and counts as the module `api`.
+            let imported = if imported == "ids" { "base" } else { imported };
+            let below = layer_of(imported).or(layer_of("api")).expect("api has a layer");
+            if imported != package && below >= floor && (package != "api" || layer_of(imported).is_some()) {
+                wrong.push(format!("{}: imports {imported}", path.display()));
             }
         }
     }

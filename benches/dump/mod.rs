@@ -29,8 +29,7 @@ struct ClusterDumpGenerator {
     workloads: u32,
     has_running_pods: bool,
     random: ChaCha8Rng,
-    /// Number of pods generated so far. Pods are bound to nodes round-robin, which satisfies their scheduling
-    /// constraints.
+    /// Number of pods generated so far. Binding them to nodes round-robin satisfies their scheduling constraints.
     generated_pod_count: u32,
 }
 

@@ -19,8 +19,7 @@ pub fn time<T>(name: &str, mut call: impl FnMut() -> T) {
         (0..calls).for_each(|_| drop(black_box(call())));
         start.elapsed()
     };
-    // Double the calls per batch until a batch lasts `MIN_BATCH_DURATION`. These trial batches also warm the CPU
-    // caches.
+    // Double the calls per batch until a batch lasts `MIN_BATCH_DURATION`. This also warms the CPU caches.
     let calls = (0..31).map(|power| 1 << power).find(|calls| batch(*calls) >= MIN_BATCH_DURATION).unwrap_or(u32::MAX);
     let mut nanos = [(); TIMED_BATCH_COUNT].map(|()| batch(calls).as_secs_f64() * 1e9 / f64::from(calls));
     nanos.sort_by(f64::total_cmp);

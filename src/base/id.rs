@@ -89,8 +89,7 @@ impl<I: Id, T> IdVec<I, T> {
 }
 
 impl<I: Id, T: Clone> IdVec<I, T> {
-    /// Returns a mutable reference to the item at `id`. If `id` is out of range, first extends the vector with clones
-    /// of `unknown`.
+    /// Returns the item at `id` mutably, first extending the vector with clones of `unknown` if it is too short.
     #[inline]
     pub fn entry(&mut self, id: I, unknown: T) -> &mut T {
         while self.items.len() <= id.index() {

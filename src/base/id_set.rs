@@ -5,19 +5,16 @@ use std::marker::PhantomData;
 
 use super::Id;
 
-/// Number of IDs that one `u64` word of a bit set holds.
 pub(crate) const IDS_PER_BITSET_WORD: usize = u64::BITS as usize;
 
 #[derive(Clone, Debug)]
 pub(crate) struct IdSet<I> {
-    /// The bits of IDs 0 to 63. Stored inline so that cloning a small set, as for every injected fault, does not
-    /// allocate.
+    /// The bits of IDs 0 to 63, stored inline so that cloning a small set for an injected fault does not allocate.
     first_word: u64,
     remaining_words: Vec<u64>,
     id: PhantomData<fn(I)>,
 }
 
-/// Returns the index of the word that holds `id`, and the bit mask of `id` within that word.
 pub(crate) fn word_index_and_bit_mask(id: impl Id) -> (usize, u64) {
     (id.index() / IDS_PER_BITSET_WORD, 1 << (id.index() % IDS_PER_BITSET_WORD))
 }

@@ -48,14 +48,15 @@ impl Draw {
     }
 
     fn poisson_by_inversion(&mut self, mean: f64) -> u64 {
-        let mut rest = self.unit();
-        let mut term = libm::exp(-mean);
+        let mut remaining = self.unit();
+        let mut probability = libm::exp(-mean);
         let mut k = 0;
-        // Because of rounding, the probabilities may sum to less than 1, so also stop when a term underflows to 0.
-        while rest >= term && term > 0.0 {
-            rest -= term;
+        // Search the cumulative distribution. Rounding can make the probabilities sum to less than 1, so also stop when
+        // one underflows to 0.
+        while remaining >= probability && probability > 0.0 {
+            remaining -= probability;
             k += 1;
-            term *= mean / k as f64;
+            probability *= mean / k as f64;
         }
         k
     }
@@ -110,16 +111,17 @@ impl Draw {
 
     fn binomial_by_inversion(&mut self, n: u64, p: f64) -> u64 {
         let trials = n as f64;
-        let mut rest = self.unit();
-        // Fast path: the probability of zero successes is at least 1 - np. The 1e-9 margin far exceeds rounding error.
-        if rest < 1.0 - trials * p - 1e-9 {
+        let mut remaining = self.unit();
+        // Fast path: P(0 successes) >= 1 - np, so a uniform value below that bound yields 0. The 1e-9 margin far
+        // exceeds rounding error.
+        if remaining < 1.0 - trials * p - 1e-9 {
             return 0;
         }
         let odds = p / (1.0 - p);
         let mut term = libm::exp(trials * libm::log1p(-p));
         let mut k = 0;
-        while rest >= term && k < n && term > 0.0 {
-            rest -= term;
+        while remaining >= term && k < n && term > 0.0 {
+            remaining -= term;
             k += 1;
             term *= (trials - k as f64 + 1.0) / k as f64 * odds;
         }
@@ -130,7 +132,8 @@ impl Draw {
     /// are marked. `marked` and `taken` are clamped to `total`.
     pub fn hypergeometric(&mut self, total: u64, marked: u64, taken: u64) -> u64 {
         let (marked, taken) = (marked.min(total), taken.min(total));
-        // Use the hypergeometric distribution's symmetries to reduce to the case taken <= marked <= total / 2.
+        // The hypergeometric distribution is symmetric: if more than half of the items are drawn, sample those left
+        // behind instead. Further symmetries reduce every case to `taken <= marked <= total / 2`.
         if taken > total - taken {
             return marked - self.hypergeometric(total, marked, total - taken);
         }
@@ -171,12 +174,12 @@ impl Draw {
         let width = RATIO_OF_UNIFORMS_SCALE * deviation + RATIO_OF_UNIFORMS_OFFSET;
         let mode = libm::floor((sample + 1.0) * ((good + 1.0) / (all + 2.0)));
         let at_mode = log_pmf::ln_hypergeometric_pmf(mode, all, good, sample);
-        // Cut off samples at 16 standard deviations; the probability beyond that is below floating-point precision.
-        let end = (sample + 1.0).min(libm::floor(centre + 16.0 * deviation));
+        // Reject values over 16 standard deviations above the mean: they are too improbable for floating point.
+        let upper_limit = (sample + 1.0).min(libm::floor(centre + 16.0 * deviation));
         loop {
             let u = self.open_unit();
             let x = centre + width * (self.open_unit() - 0.5) / u;
-            if x < 0.0 || x >= end {
+            if x < 0.0 || x >= upper_limit {
                 continue;
             }
             let k = libm::floor(x);
@@ -307,7 +310,8 @@ mod tests {
 
     #[test]
     fn samples_with_huge_means_are_approximately_normal() {
-        // With means this large, the distributions' skewness is 1e-6, far too small to detect with 40,000 samples.
+        // A sampler whose output is standardized to a z-score. At means near 1e12 the skewness is 1e-6, so 40,000
+        // samples cannot tell it from a normal distribution.
         type ZScoreSampler = fn(&mut Draw) -> f64;
         let poisson = |d: &mut Draw| (d.poisson(1e12) as f64 - 1e12) / 1e6;
         let binomial = |d: &mut Draw| (d.binomial(4_000_000_000_000, 0.5) as f64 - 2e12) / 1e6;

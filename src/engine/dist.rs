@@ -124,8 +124,7 @@ impl Dist {
     }
 }
 
-/// A `Dist` with precomputed parameters for fast repeated sampling. Its samples are bit-identical to those of the
-/// `Dist`.
+/// A `Dist` with precomputed parameters, for fast repeated sampling. It gives bit-identical samples.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PrecomputedDist {
     dist: Dist,

@@ -52,8 +52,7 @@ type PhiloxKey = [u64; 2];
 /// ```
 #[derive(Clone, Copy, Debug)]
 pub struct Draw {
-    /// The Philox key, until the first value is needed. Many random streams are never read, such as those of a fixed
-    /// delay.
+    /// The Philox key, until the first value is needed. Many random streams, as for a fixed delay, are never read.
     key: Option<u64>,
     /// The Philox input counter while `key` is `Some`; afterwards, the generated random block.
     counter_or_output: [u64; 2],
@@ -169,8 +168,7 @@ impl Draw {
         -libm::log(self.open_unit())
     }
 
-    /// Samples the standard normal distribution by inverse transform of one uniform value. The result is between -8.3
-    /// and 8.3.
+    /// Samples the standard normal distribution by inverse transform of one uniform value, giving -8.3 to 8.3.
     pub fn normal(&mut self) -> f64 {
         super::normal::quantile(self.open_unit())
     }
@@ -246,15 +244,15 @@ mod tests {
 
     #[test]
     fn bounded_integers_are_unbiased_and_in_range() {
-        // With `n` at three quarters of the 64-bit range, every third value would be twice as likely without rejection.
-        let n = 3 << 62;
+        // Without rejection, a bound of three quarters of 2^64 would make every third value twice as likely.
+        let bound = 3 << 62;
         let draws = Draws::new(1, 1);
         let mut thirds = [0_u32; 3];
         for i in 0..30_000 {
-            let value = draws.at(0, Name(0), i).below(n);
+            let value = draws.at(0, Name(0), i).below(bound);
             thirds[(value % 3) as usize] += 1;
         }
-        // The tolerance of 490 is 6 standard deviations of a binomial(30000, 1/3).
+        // Each of the three counts is binomial(30000, 1/3), so a tolerance of 490 is 6 standard deviations.
         assert!(thirds.iter().all(|third| third.abs_diff(10_000) < 490), "{thirds:?}");
         let mut draw = draws.at(0, Name(0), 0);
         assert_eq!([draw.below(0), draw.below(1)], [0, 0]);
@@ -353,8 +351,8 @@ mod independence {
         let ones: u64 = values.iter().map(|value| u64::from(value.count_ones())).sum();
         worst.push(("ones".to_owned(), (ones as f64 - 32.0 * count) / libm::sqrt(16.0 * count)));
         for (test, deviations) in worst {
-            // The limit is generous because 650 statistics are tested and chi-square has a longer right tail than the
-            // normal distribution.
+            // Allow 6 standard deviations, because 650 statistics are tested and chi-square has a longer right tail
+            // than the normal distribution.
             assert!(deviations.abs() < 6.0, "{label}: {test} is {deviations} deviations off");
         }
     }
@@ -428,10 +426,14 @@ mod independence {
                     let flips = value(i, 0) ^ value(i, 1 << bit);
                     flipped.iter_mut().enumerate().for_each(|(to, n)| *n += flips >> to & 1);
                 }
-                // Allow the flip count to be 104 off: 6.5 standard deviations of a binomial(1024, 1/2), because 16,384
-                // pairs of input and output bits are tested.
-                let off = flipped.iter().map(|n| n.abs_diff(TRIALS_PER_RNG_KEY_BIT / 2)).max().unwrap_or(u64::MAX);
-                assert!(off < 104, "bit {bit} of the {what}: {off} of {TRIALS_PER_RNG_KEY_BIT} off the half");
+                // Each output bit should flip in half of the 1,024 trials. The test allows a deviation of 104 (6.5
+                // standard deviations), because it checks 16,384 pairs of input and output bits.
+                let worst_deviation =
+                    flipped.iter().map(|n| n.abs_diff(TRIALS_PER_RNG_KEY_BIT / 2)).max().unwrap_or(u64::MAX);
+                assert!(
+                    worst_deviation < 104,
+                    "bit {bit} of the {what}: {worst_deviation} of {TRIALS_PER_RNG_KEY_BIT} off the half"
+                );
             }
         }
     }

@@ -51,8 +51,7 @@ mod tests {
 
     #[test]
     fn sampler_fingerprint_is_unchanged_since_version_1() {
-        // If the sampler fingerprint changes, every seed produces different results. Record the change in the
-        // changelog.
+        // A new sampler fingerprint means that every seed gives different results. Record it in the changelog.
         assert_eq!(u128::from_le_bytes(fingerprint()), 0x8fba_f894_e78f_3387_a241_ea4d_6830_a1eb);
     }
 }

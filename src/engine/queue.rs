@@ -58,7 +58,7 @@ pub struct Queue<E> {
     ladder_base_time: u64,
     /// The time of the last popped event, in nanoseconds.
     now: u64,
-    /// Cached time of the earliest entry in `levels`, or `None` if it has not been computed.
+    /// Cached time of the earliest event in the queue's buckets (`levels`), or `None` if it has not been computed.
     ladder_min_time: Option<u64>,
     /// Bit `i` is set if level `i` of the ladder queue holds events.
     occupied_levels: u32,
@@ -186,11 +186,11 @@ impl<E: Copy> Queue<E> {
         if self.len == 0 {
             return None;
         }
-        // Do not refill the sorted list `earliest` here: until the next pop, the caller may still push an earlier
-        // event.
-        let first = self.earliest_ladder_time();
-        self.ladder_min_time = Some(first);
-        Some(Time::from_nanos(first))
+        // Look up the earliest time in the buckets without moving their events to the sorted list: until the next pop,
+        // the caller may still push an earlier event.
+        let earliest_time = self.earliest_ladder_time();
+        self.ladder_min_time = Some(earliest_time);
+        Some(Time::from_nanos(earliest_time))
     }
 
     /// Number of pending events.
@@ -244,8 +244,7 @@ impl<E: Copy> Queue<E> {
     fn insert_or_spill_to_ladder(&mut self, entry: QueuedEvent<E>) {
         if self.earliest.len() - self.earliest_head > MAX_SORTED_EVENT_LIST_LEN {
             self.spill_sorted_list_to_ladder(entry.time);
-            // After the sorted list was split, the new event may be later than its range. If so, the event goes into
-            // the unsorted buckets.
+            // Shortening the sorted list lowered `earliest_max_time`, so the new event may now belong in a bucket.
             return if entry.time > self.earliest_max_time {
                 self.insert_into_ladder(entry)
             } else {
@@ -259,8 +258,8 @@ impl<E: Copy> Queue<E> {
         let live = self.earliest.len() - self.earliest_head;
         let before = self.earliest[self.earliest_head..].partition_point(|other| other.time <= entry.time);
         if self.earliest_head > 0 && before < live / 2 {
-            // Fewer entries precede the insertion point than follow it, so shift those into the space that popped
-            // entries left.
+            // Make room for the new event by shifting the earlier events, which are fewer than the later ones, into the
+            // slot of the last popped event.
             self.earliest.copy_within(self.earliest_head..self.earliest_head + before, self.earliest_head - 1);
             self.earliest_head -= 1;
             self.earliest[self.earliest_head + before] = entry;
@@ -270,8 +269,7 @@ impl<E: Copy> Queue<E> {
         }
     }
 
-    /// Discards popped entries from the sorted list `earliest` to avoid reallocating, if it is full and at least half
-    /// popped.
+    /// Discards popped entries from the sorted list if it is full and at least half popped, to avoid reallocating.
     #[inline]
     fn discard_popped_entries(&mut self) {
         if self.earliest.len() == self.earliest.capacity() && self.earliest_head * 2 >= self.earliest.len() {
@@ -293,8 +291,7 @@ impl<E: Copy> Queue<E> {
             first
         };
         if self.occupied_levels == 0 {
-            // `ladder_base_time` may change only while all buckets are empty, because bucket indexes are relative to
-            // it.
+            // Bucket indexes are relative to `ladder_base_time`, so advance it only now that all buckets are empty.
             self.ladder_base_time = self.now;
         }
         let keep = self.earliest_head
@@ -305,7 +302,7 @@ impl<E: Copy> Queue<E> {
         self.earliest.truncate(keep);
     }
 
-    /// Puts an entry that is later than `earliest_max_time` into its bucket of the ladder queue.
+    /// Puts an event that is too late for the sorted list into the bucket that covers its time.
     #[inline]
     fn insert_into_ladder(&mut self, entry: QueuedEvent<E>) {
         if let Some(first) = &mut self.ladder_min_time {
@@ -323,13 +320,13 @@ impl<E: Copy> Queue<E> {
         level.buckets[digit].push(entry);
     }
 
-    /// Returns the level and index of the earliest non-empty bucket. The ladder must not be empty.
+    /// Returns the level and index of the bucket with the earliest events. Some bucket must hold events.
     fn earliest_bucket_position(&self) -> (u32, usize) {
         let level = self.occupied_levels.trailing_zeros();
         (level, self.levels[level as usize].occupied_buckets.trailing_zeros() as usize)
     }
 
-    /// Returns the time of the earliest entry in the ladder, which must not be empty.
+    /// Returns the time of the earliest event in the queue's buckets. At least one bucket must hold events.
     fn earliest_ladder_time(&self) -> u64 {
         let (level, digit) = self.earliest_bucket_position();
         let bucket = &self.levels[level as usize].buckets[digit];
@@ -355,7 +352,7 @@ impl<E: Copy> Queue<E> {
         }
     }
 
-    /// Refills the empty sorted list `earliest` from the first bucket of the ladder queue, which must not be empty.
+    /// Refills the empty sorted list with the events of the earliest bucket. Some bucket must hold events.
     #[inline(never)]
     fn refill_sorted_list_from_ladder(&mut self) {
         self.earliest_head = 0;

@@ -33,8 +33,7 @@ impl Timer {
         self.generation.0 = self.generation.0.wrapping_add(1);
     }
 
-    /// Returns whether an event with this generation is still valid, that is, the timer has not been rearmed or
-    /// cancelled since.
+    /// Returns whether an event with this generation is still valid: the timer was not rearmed or cancelled since.
     pub const fn is_current(self, generation: Generation) -> bool {
         self.generation.0 == generation.0
     }

@@ -48,8 +48,7 @@ pub fn lower_limit(k: u64, n: u64, confidence: f64) -> f64 {
     }
 }
 
-/// Returns the two-sided Clopper-Pearson confidence interval of the success rate, with equal error probability in each
-/// tail.
+/// Returns the two-sided Clopper-Pearson interval of the success rate, with equal error probability in each tail.
 pub fn clopper_pearson(k: u64, n: u64, confidence: f64) -> Interval {
     let one_sided = 1.0 - (1.0 - confidence) / 2.0;
     Interval { low: lower_limit(k, n, one_sided), high: upper_limit(k, n, one_sided) }
@@ -119,7 +118,7 @@ mod tests {
 
     #[test]
     fn a_95_percent_interval_almost_never_covers_under_927_of_1000_trials() {
-        // The expected binomial tails were summed term by term: P(X <= 926) = 0.000648, P(X <= 927) = 0.001006.
+        // For X ~ binomial(1000, 0.95), summing term by term gives P(X <= 926) = 0.000648 and P(X <= 927) = 0.001006.
         assert_eq!(fewest_plausible(1_000, 0.95, 0.001), 927);
         assert_close(at_most(926, 1_000, 0.95), 6.476_167_4e-4, 1e-7);
         assert_close(at_most(927, 1_000, 0.95), 1.005_977_3e-3, 1e-7);

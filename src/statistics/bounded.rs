@@ -14,8 +14,7 @@ pub struct Mean {
 }
 
 impl Mean {
-    /// Adds a value, clamped to `[0, 1]`. Floating-point sums depend on order, so push in seed order for reproducible
-    /// results.
+    /// Adds a value, clamped to `[0, 1]`. Push in seed order, because floating-point sums depend on the order.
     pub fn push(&mut self, value: f64) {
         let value = value.clamp(0.0, 1.0);
         self.count += 1;
@@ -85,8 +84,8 @@ mod tests {
     #[test]
     fn hoeffding_needs_738_samples_for_a_5_percent_half_width_at_95_percent_confidence() {
         // Hoeffding's half-width is at most 0.05 for n >= ln(40) / (2 x 0.0025) = 737.8, as in the UPPAAL manual.
-        let half = |n: usize| mean_of(vec![0.5; n]).hoeffding(0.95).width() / 2.0;
-        assert!(half(738) <= 0.05 && half(737) > 0.05);
+        let half_width = |n: usize| mean_of(vec![0.5; n]).hoeffding(0.95).width() / 2.0;
+        assert!(half_width(738) <= 0.05 && half_width(737) > 0.05);
     }
 
     #[test]
@@ -106,8 +105,8 @@ mod tests {
 
     #[test]
     fn mean_intervals_achieve_their_nominal_coverage() {
-        // A squared uniform value has mean 1/3. Test 500 samples of 200 values at 90% confidence; both intervals are
-        // known to be conservative.
+        // Take 500 samples of 200 squared uniform values, whose true mean is 1/3. Hoeffding's and Bernstein's 90%
+        // intervals are conservative, so they should rarely miss it.
         let draws = Draws::new(3, 1);
         let misses = (0..500).filter(|sample| {
             let values = (0..200).map(|i| draws.at(0, Name(*sample), i).unit()).map(|unit| unit * unit);

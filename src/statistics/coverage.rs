@@ -1,5 +1,4 @@
-//! Tests whether measured values fall inside the simulated prediction intervals as often as expected, neither less nor
-//! more often.
+//! Tests whether measured values fall inside simulated prediction intervals neither too rarely nor too often.
 
 use std::ops::RangeInclusive;
 
@@ -37,10 +36,11 @@ impl<T: Ord + Copy> PredictionInterval<T> {
         let inside =
             ascending.partition_point(|value| *value <= high) - ascending.partition_point(|value| *value < low);
         let slots = (ascending.len() + 1) as f64;
-        // A new value equal to an endpoint may rank on either side, so compute bounds on its chance of being inside.
-        let least = inside.saturating_sub(1) as f64 / slots;
-        let most = (inside + 1) as f64 / slots;
-        Some(PredictionInterval { low, high, chance: (least, most) })
+        // A new value that ties with an endpoint may rank on either side of it, so its probability of being inside the
+        // interval has a lower and an upper bound.
+        let min_probability = inside.saturating_sub(1) as f64 / slots;
+        let max_probability = (inside + 1) as f64 / slots;
+        Some(PredictionInterval { low, high, chance: (min_probability, max_probability) })
     }
 
     /// Returns whether `value` is inside the interval, endpoints included.
@@ -144,9 +144,10 @@ mod tests {
         let same = vec![interval_coverage_trials(0, 10, 0.9); 3];
         let once = coverage(&same, Dependence::OneOfEach);
         assert!((once.low - 0.001).abs() < 1e-12, "three values, not thirty");
-        let turns = vec![interval_coverage_trials(1, 1, 0.9), Vec::new(), interval_coverage_trials(1, 1, 0.9)];
-        // The coverage test picks value 1 of repetition 1 (inside its interval) and value 2 of repetition 3 (outside).
-        assert!((coverage(&turns, Dependence::OneOfEach).low - 0.19).abs() < 1e-12);
+        let repetitions = vec![interval_coverage_trials(1, 1, 0.9), Vec::new(), interval_coverage_trials(1, 1, 0.9)];
+        // `OneOfEach` picks one hit (from the first repetition) and one miss (from the third). At 90% coverage, P(at
+        // most one hit of two) = 0.19.
+        assert!((coverage(&repetitions, Dependence::OneOfEach).low - 0.19).abs() < 1e-12);
         assert_eq!(coverage(&[], Dependence::OneOfEach), Tails::CERTAIN);
     }
 

@@ -32,10 +32,11 @@ mod tests {
 
     #[test]
     fn holm_adjusted_p_values_match_a_worked_example() {
-        // Adjusted p-values: 0.01 x 4 = 0.04; 0.02 x 3 = 0.06; 0.03 x 2 = 0.06; 0.04 x 1, raised to the previous 0.06.
-        let hand = [0.06, 0.04, 0.06, 0.06];
-        let ours = adjusted(&[0.03, 0.01, 0.04, 0.02]);
-        assert!(ours.iter().zip(hand).all(|(one, other)| (one - other).abs() < 1e-15), "{ours:?}");
+        // Holm's adjustment of the sorted p-values: 0.01 x 4 = 0.04; 0.02 x 3 = 0.06; 0.03 x 2 = 0.06; and 0.04 x 1,
+        // raised to the previous 0.06.
+        let expected = [0.06, 0.04, 0.06, 0.06];
+        let actual = adjusted(&[0.03, 0.01, 0.04, 0.02]);
+        assert!(actual.iter().zip(expected).all(|(one, other)| (one - other).abs() < 1e-15), "{actual:?}");
         assert_eq!(adjusted(&[]), Vec::<f64>::new());
         assert_eq!(adjusted(&[0.7, 0.9]), [1.0, 1.0]);
     }

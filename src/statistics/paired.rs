@@ -2,8 +2,7 @@
 
 use super::{Tails, binomial};
 
-/// Largest sample size for which the Wilcoxon signed-rank distribution is computed exactly, at a cost of `n^3 / 3`
-/// additions.
+/// Largest sample size for which the Wilcoxon signed-rank distribution is exact. It costs `n^3 / 3` additions.
 pub const EXACT_UP_TO: usize = 500;
 
 /// Runs McNemar's exact test for paired pass/fail outcomes. Only pairs whose outcomes differ count.
@@ -19,8 +18,7 @@ pub fn mcnemar(only_first: u64, only_second: u64) -> Tails {
     Tails { low: binomial::at_most(only_first, pairs, 0.5), high: binomial::at_least(only_first, pairs, 0.5) }
 }
 
-/// Runs the exact sign test of whether positive and negative differences are equally likely. Zero differences are
-/// ignored.
+/// Runs the exact sign test of whether positive and negative differences are equally likely, ignoring zeros.
 pub fn sign(differences: &[i64]) -> Tails {
     let positive = differences.iter().filter(|difference| **difference > 0).count();
     let negative = differences.iter().filter(|difference| **difference < 0).count();
@@ -41,19 +39,19 @@ pub fn signed_rank(differences: &[i64]) -> Tails {
     if ranks.len() > EXACT_UP_TO {
         return signed_rank_normal_tails(&ranks, positive);
     }
-    let most: usize = ranks.iter().sum();
-    // Count rank sums as probabilities (halved at each rank), because integer counts would overflow.
-    let mut weights = vec![0.0; most + 1];
-    weights[0] = 1.0;
+    let max_sum: usize = ranks.iter().sum();
+    // Holds the probability of each rank sum. Counting the sign assignments as integers instead would overflow.
+    let mut sum_probabilities = vec![0.0; max_sum + 1];
+    sum_probabilities[0] = 1.0;
     let mut reached = 0;
     for rank in ranks {
         reached += rank;
         for sum in (0..=reached).rev() {
-            let with = if sum >= rank { weights[sum - rank] } else { 0.0 };
-            weights[sum] = 0.5 * (weights[sum] + with);
+            let with = if sum >= rank { sum_probabilities[sum - rank] } else { 0.0 };
+            sum_probabilities[sum] = 0.5 * (sum_probabilities[sum] + with);
         }
     }
-    Tails::from_weights(positive, &weights)
+    Tails::from_weights(positive, &sum_probabilities)
 }
 
 /// Returns the doubled mid-ranks of the absolute non-zero differences, and the sum of those ranks over the positive
@@ -75,11 +73,12 @@ fn signed_rank_normal_tails(ranks: &[usize], positive_rank_sum: usize) -> Tails 
     let middle = ranks.iter().sum::<usize>() as f64 / 2.0;
     let squares: f64 = ranks.iter().map(|rank| (rank * rank) as f64).sum();
     let deviation = libm::sqrt(squares) / 2.0;
-    // Continuity correction: without ties, sums of doubled ranks are 2 apart, so half a step is 1.
-    let below = |bound: f64| 0.5 * libm::erfc((middle - bound) / deviation / std::f64::consts::SQRT_2);
+    // The CDF of the normal approximation. Without ties, sums of doubled ranks are 2 apart, so the continuity
+    // correction (half a step) is 1.
+    let normal_cdf = |bound: f64| 0.5 * libm::erfc((middle - bound) / deviation / std::f64::consts::SQRT_2);
     Tails {
-        low: below(positive_rank_sum as f64 + 1.0).min(1.0),
-        high: (1.0 - below(positive_rank_sum as f64 - 1.0)).max(0.0),
+        low: normal_cdf(positive_rank_sum as f64 + 1.0).min(1.0),
+        high: (1.0 - normal_cdf(positive_rank_sum as f64 - 1.0)).max(0.0),
     }
 }
 
@@ -93,11 +92,12 @@ pub fn median_interval(differences: &[i64], confidence: f64) -> Option<(i64, i64
     ascending.sort_unstable();
     let count = ascending.len() as u64;
     let risk = (1.0 - confidence) / 2.0;
-    // The true median is below the (cut + 1)-th smallest value only if at most `cut` values are below the median.
-    let cut = (0..count / 2 + 1).take_while(|cut| binomial::at_most(*cut, count, 0.5) <= risk).last()?;
+    // Find the most values that can be trimmed from each end of the sample. Trimming k values excludes the true median
+    // only if at most k values are below it, which has a binomial probability.
+    let trimmed = (0..count / 2 + 1).take_while(|trimmed| binomial::at_most(*trimmed, count, 0.5) <= risk).last()?;
     let last = ascending.len().checked_sub(1)?;
-    let cut = cut as usize;
-    (2 * cut <= last).then(|| (ascending[cut], ascending[last - cut]))
+    let trimmed = trimmed as usize;
+    (2 * trimmed <= last).then(|| (ascending[trimmed], ascending[last - trimmed]))
 }
 
 /// Returns the Pearson correlation (-1 to 1) of two paired samples, or `None` if either is constant or their lengths

@@ -8,8 +8,7 @@ use crate::base::{Ratio, Span};
 
 const PARTS_PER_MILLION: u128 = 1_000_000;
 
-/// Returns the `p`-quantile of a sorted sample, or `None` if it is empty. Uses exact integer arithmetic and rounds half
-/// up.
+/// Returns the `p`-quantile of a sorted sample, or `None` if it is empty. The arithmetic is exact and rounds half up.
 pub fn of_integers(ascending: &[u64], p: Ratio) -> Option<u64> {
     debug_assert!(ascending.is_sorted(), "the sample values are not sorted in ascending order");
     let last = ascending.len().checked_sub(1)?;
@@ -33,8 +32,8 @@ pub fn of_floats(ascending: &[f64], p: Ratio) -> Option<f64> {
     let place = last as u128 * u128::from(p.ppm()).min(PARTS_PER_MILLION);
     let (below, part) = ((place / PARTS_PER_MILLION) as usize, place % PARTS_PER_MILLION);
     let (low, high) = (ascending[below], ascending[(below + 1).min(last)]);
-    // The interpolation weight is an integer of at most 20 bits divided by a constant, so it is the same on every
-    // platform.
+    // Interpolate between the two nearest values. The weight is an integer of at most 20 bits divided by a constant, so
+    // it is the same on every platform.
     Some(if part == 0 { low } else { low + (high - low) * (part as f64 / PARTS_PER_MILLION as f64) })
 }
 

@@ -79,11 +79,11 @@ fn tie_average_ranks<T: Ord + Copy>(smaller_sample: &[T], larger_sample: &[T]) -
 fn subset_sum_tails(scores: &[usize], subset_size: usize, observed_sum: usize) -> Tails {
     let mut scores = scores.to_vec();
     scores.sort_unstable();
-    // Shift the scores to start at 0 and divide them by their GCD, to minimize the range of possible sums.
-    let least = scores[0];
-    let step = scores.iter().fold(0, |step, score| greatest_common_divisor(step, score - least)).max(1);
-    let observed_sum = (observed_sum - subset_size * least) / step;
-    scores.iter_mut().for_each(|score| *score = (*score - least) / step);
+    // Subtract the minimum score from every score and divide by their GCD, to minimize the range of possible sums.
+    let min_score = scores[0];
+    let step = scores.iter().fold(0, |step, score| greatest_common_divisor(step, score - min_score)).max(1);
+    let observed_sum = (observed_sum - subset_size * min_score) / step;
+    scores.iter_mut().for_each(|score| *score = (*score - min_score) / step);
     let lowest: usize = scores[..subset_size].iter().sum();
     let highest: usize = scores[scores.len() - subset_size..].iter().sum();
     let weights = subset_sum_distribution(&scores, subset_size, lowest, highest);
@@ -100,18 +100,18 @@ fn subset_sum_distribution(scores: &[usize], subset_size: usize, min_sum: usize,
     fft_in_place(&mut powers);
     let ratios = newton_identity_coefficients(scores.len(), subset_size);
     let mut image = vec![Complex::default(); length];
-    let mut here = vec![Complex::default(); subset_size];
+    let mut power_sums_here = vec![Complex::default(); subset_size];
     let mut sums = vec![Complex::ONE; subset_size + 1];
     for frequency in 0..=length / 2 {
-        // The k-th power sum at this frequency equals the first power sum at k times the frequency.
-        let mut place = 0;
-        for power in &mut here {
-            place = (place + frequency) & (length - 1);
-            *power = powers[place];
+        // The k-th power sum at a frequency equals the first power sum at k times that frequency.
+        let mut multiple = 0;
+        for power in &mut power_sums_here {
+            multiple = (multiple + frequency) & (length - 1);
+            *power = powers[multiple];
         }
         for (size, ratios) in (1..=subset_size).zip(&ratios) {
             let (mut re, mut im) = (0.0, 0.0);
-            for ((power, ratio), sum) in here.iter().zip(ratios).zip(sums[..size].iter().rev()) {
+            for ((power, ratio), sum) in power_sums_here.iter().zip(ratios).zip(sums[..size].iter().rev()) {
                 re += (power.re * sum.re - power.im * sum.im) * ratio;
                 im += (power.re * sum.im + power.im * sum.re) * ratio;
             }
@@ -224,17 +224,17 @@ mod tests {
     fn mann_whitney_critical_values_match_published_tables() {
         // At the two-sided 5% level, Mann-Whitney rejects U = 2 but not 3 for sample sizes 5 and 5, and U = 17 but not
         // 18 for sizes 8 and 10.
-        let with_u = |n: u32, m: u32, u: u32| {
-            // Build samples in which `few` is larger than `many` in all but `u` pairs of values.
+        let p_value_for_u = |n: u32, m: u32, u: u32| {
+            // Build two samples with Mann-Whitney statistic `u`: the first has the larger value in all but `u` pairs.
             let few: Vec<u32> = (0..n).map(|i| 1_000 + i * 100).collect();
             let above = (0..m).map(|i| (i, u.saturating_sub(i * n).min(n)));
             let many: Vec<u32> = above.map(|(i, few_below)| 950 + few_below * 100 + i).collect();
             location(&few, &many).two_sided()
         };
-        assert!(with_u(5, 5, 2) <= 0.05 && with_u(5, 5, 3) > 0.05);
-        assert!(with_u(8, 10, 17) <= 0.05 && with_u(8, 10, 18) > 0.05);
-        // If 5 values all exceed 5 others, the two-sided p-value is 2 / C(10, 5).
-        assert!((with_u(5, 5, 0) - 2.0 / 252.0).abs() < 1e-12);
+        assert!(p_value_for_u(5, 5, 2) <= 0.05 && p_value_for_u(5, 5, 3) > 0.05);
+        assert!(p_value_for_u(8, 10, 17) <= 0.05 && p_value_for_u(8, 10, 18) > 0.05);
+        // With U = 0 and two samples of 5, the samples do not overlap, and the two-sided p-value is 2 / C(10, 5).
+        assert!((p_value_for_u(5, 5, 0) - 2.0 / 252.0).abs() < 1e-12);
     }
 
     #[test]

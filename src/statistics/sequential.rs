@@ -75,8 +75,7 @@ impl Sprt {
         }
     }
 
-    /// Returns the log-likelihood ratio of the unacceptable failure rate to the acceptable one, given the observed
-    /// runs.
+    /// Returns the log-likelihood ratio of the unacceptable failure rate to the acceptable one for these runs.
     pub fn log_ratio(&self, count: TrialCounts) -> f64 {
         let failing = libm::log(self.unacceptable / self.acceptable);
         let passing = libm::log1p(-self.unacceptable) - libm::log1p(-self.acceptable);
@@ -101,8 +100,7 @@ pub struct RateTest {
 }
 
 impl RateTest {
-    /// Returns the test's decision, or `None` if the evidence is insufficient. The test stays valid however often this
-    /// is called.
+    /// Returns the test's decision, or `None` if more runs are needed. It stays valid however often this is called.
     pub fn decide(&self, count: TrialCounts) -> Option<Decision> {
         let enough = -libm::log(self.risk);
         if self.log_wealth(count, Decision::Below) >= enough {
@@ -125,7 +123,7 @@ impl RateTest {
             - libm::log(part(JEFFREYS_PRIOR, JEFFREYS_PRIOR));
         match on {
             Decision::Above => spread,
-            // Once a run has failed, a failure rate of zero is impossible, so omit that term of the mixture.
+            // A failed run rules out a failure rate of zero, so the martingale loses the weight that it put on zero.
             Decision::Below if count.failed > 0 => spread + libm::log(1.0 - ZERO_FAILURE_RATE_WEIGHT),
             Decision::Below => {
                 let zero = libm::log(ZERO_FAILURE_RATE_WEIGHT) - count.runs as f64 * libm::log1p(-self.bound);
@@ -191,14 +189,14 @@ mod tests {
 
     #[test]
     fn the_sprt_stops_where_walds_formulas_predict() {
-        // The last column is the number of passing runs after which the test accepts the failure rate. In the first
-        // case it is ln(19) / ln(0.9999 / 0.999).
-        for (acceptable, unacceptable, risk, green) in
+        // Each case ends with the number of passing runs after which Wald's test accepts the failure rate. For the
+        // first case, that is ln(19) / ln(0.9999 / 0.999).
+        for (acceptable, unacceptable, risk, passing_runs) in
             [(1e-4, 1e-3, 0.05, 3_270), (1e-4, 1e-3, 0.01, 5_103), (1e-3, 1e-2, 0.01, 508), (1e-4, 3e-4, 0.05, 14_719)]
         {
             let test = Sprt { acceptable, unacceptable, risk };
             let (runs, decision) = run_until_test_decides(|count| test.decide(count), 0);
-            assert!(runs.abs_diff(green) <= 1, "{runs} instead of {green}");
+            assert!(runs.abs_diff(passing_runs) <= 1, "{runs} instead of {passing_runs}");
             assert_eq!(decision, Decision::Below);
         }
         let test = Sprt { acceptable: 1e-4, unacceptable: 1e-3, risk: 0.05 };
@@ -210,7 +208,7 @@ mod tests {
         let test = RateTest { bound: 1e-3, risk: 0.05 };
         let (runs, decision) = run_until_test_decides(|count| test.decide(count), 0);
         assert_eq!(decision, Decision::Below);
-        // The sequential test needs barely more than a fixed-size test's ln(20) / -ln(0.999) = 2,994.2 runs.
+        // A fixed-size test needs ln(20) / -ln(0.999) = 2,994.2 passing runs, and the sequential test barely more.
         assert!((2_995..3_150).contains(&runs), "{runs}");
         assert_eq!(run_until_test_decides(|count| test.decide(count), 50).1, Decision::Above);
     }
@@ -245,8 +243,8 @@ mod tests {
 
     #[test]
     fn rate_test_errors_stay_nominal_when_checked_after_every_run() {
-        // The true failure rate equals the bound, so any decision is wrong. At most 2 x 5% of the 1,000 sequences
-        // should reach a decision; the 99.9% upper confidence limit of that count is 130.
+        // The simulated failure rate equals the bound of 5%, so either decision is an error. At most 10% of 1,000
+        // sequences of runs should reach one; the 99.9% upper limit of that count is 130.
         let test = RateTest { bound: 0.05, risk: 0.05 };
         let draws = Draws::new(8, 1);
         let wrong = (0..1_000_u64).filter(|sequence| {

@@ -100,8 +100,7 @@ pub struct Estimate {
     pub levels: Vec<LevelCounts>,
 }
 
-/// Combines independent replicates into a probability estimate with a confidence interval. Needs at least two
-/// replicates.
+/// Combines at least two independent replicates into a probability estimate with a confidence interval.
 pub fn estimate(replicates: &[Replicate], levels: usize, confidence: f64) -> Estimate {
     let count = replicates.len().max(1) as f64;
     let mean = replicates.iter().map(Replicate::estimate).sum::<f64>() / count;
@@ -114,9 +113,10 @@ pub fn estimate(replicates: &[Replicate], levels: usize, confidence: f64) -> Est
             (sum.runs, sum.reached) = (sum.runs + level.runs, sum.reached + level.reached);
         }
     }
-    // If no run reached the rare event, the variance is zero. Multiply the levels' upper confidence limits instead.
-    let each = 1.0 - (1.0 - confidence) / levels.max(1) as f64;
-    let limit = || sums.iter().map(|level| upper_limit(level.reached, level.runs, each)).product();
+    // If no run reached the rare event, the sample variance is zero and gives no interval. The upper limit is then the
+    // product of the levels' upper limits, each at this Bonferroni-corrected confidence.
+    let level_confidence = 1.0 - (1.0 - confidence) / levels.max(1) as f64;
+    let limit = || sums.iter().map(|level| upper_limit(level.reached, level.runs, level_confidence)).product();
     let interval =
         Interval { low: mean - reach, high: if mean > 0.0 { mean + reach } else { limit() } }.clamp_to_unit();
     Estimate { mean, interval, levels: sums }

@@ -20,8 +20,7 @@ impl Tails {
     /// The result of a test that has no usable data: both p-values are 1.
     pub const CERTAIN: Tails = Tails { low: 1.0, high: 1.0 };
 
-    /// Returns the tail probabilities at index `observed` of the discrete distribution given by `weights`, which need
-    /// not sum to 1.
+    /// Returns the tail probabilities at index `observed` of a discrete distribution. `weights` need not sum to 1.
     pub(super) fn from_weights(observed: usize, weights: &[f64]) -> Tails {
         let sum = |weights: &[f64]| weights.iter().sum::<f64>();
         let total = sum(weights);

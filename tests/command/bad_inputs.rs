@@ -12,7 +12,6 @@ use crate::harness::{CommandOutput, collapse_whitespace, output_of, rollproof};
 const MAX_POLLS_FOR_EXIT: u32 = 24_000;
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// A temporary directory for a scenario file and the command's output.
 struct ScenarioDir(TestDir);
 
 impl ScenarioDir {
@@ -28,7 +27,6 @@ impl ScenarioDir {
         self.0.write("plan.toml", bytes)
     }
 
-    /// Runs `rollproof run` with `--out` in this directory.
     fn run(&self, scenario: &Path, extra_args: &[&str]) -> CommandOutput {
         let mut command = rollproof(&["run"]);
         command.arg(scenario).args(extra_args).arg("--out").arg(self.path("out")).current_dir(repository_root());
@@ -53,7 +51,7 @@ fn output_with_timeout(mut command: Command) -> CommandOutput {
     let piped = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = piped.spawn().expect("the command starts");
     let mut polls = 0;
-    // The output is short, so the pipes cannot fill up before the command exits.
+    // Poll until the command exits. Its output is short, so it cannot block on a full pipe meanwhile.
     while child.try_wait().expect("it can be waited for").is_none() && polls < MAX_POLLS_FOR_EXIT {
         polls += 1;
         std::thread::sleep(POLL_INTERVAL);
@@ -65,7 +63,6 @@ fn output_with_timeout(mut command: Command) -> CommandOutput {
     child.wait_with_output().expect("it has ended").into()
 }
 
-/// A minimal valid scenario, followed by the lines in `extra_toml`.
 fn minimal_scenario(extra_toml: &str) -> String {
     format!(
         "schema = 1\n[cluster]\nversion = {{ from = \"1.14.10\", to = \"1.15.7\" }}\n[strategy]\nname = \"kops-1.15\"\n\
@@ -150,11 +147,11 @@ fn binary_and_invalid_utf8_files_are_rejected() {
 #[test]
 fn utf8_and_utf16_scenarios_give_the_same_result() {
     let dir = ScenarioDir::new();
-    let plan = minimal_scenario("# Größe\r\n");
-    let units: Vec<u16> = format!("\u{feff}{plan}").encode_utf16().collect();
+    let scenario = minimal_scenario("# Größe\r\n");
+    let units: Vec<u16> = format!("\u{feff}{scenario}").encode_utf16().collect();
     let saved = [
-        plan.clone().into_bytes(),
-        format!("\u{feff}{plan}").into_bytes(),
+        scenario.clone().into_bytes(),
+        format!("\u{feff}{scenario}").into_bytes(),
         units.iter().flat_map(|unit| unit.to_le_bytes()).collect(),
         units.iter().flat_map(|unit| unit.to_be_bytes()).collect(),
     ];
@@ -331,7 +328,7 @@ fn shipped_scenarios_pass_check_and_their_resolved_form_runs_identically() {
         let [plain, printed] = [check(&[]), check(&["--resolved"])];
         assert_eq!([plain.code, printed.code], [Some(0); 2], "{path:?}: {}{}", plain.stderr, printed.stderr);
         if path.parent() != Some(&folder) {
-            // The scenarios in subfolders include large benchmarks, so only check that they load.
+            // Do not run the scenarios in subdirectories, which include large benchmarks. It is enough that they load.
             continue;
         }
         let dir = ScenarioDir::new();

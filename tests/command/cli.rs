@@ -83,7 +83,7 @@ fn local_file_takes_precedence_over_a_shipped_scenario() {
         folder.write(file, format!("name = \"{name}\"{MINIMAL_SCENARIO}"));
         assert!(name_of("hops").starts_with(name), "{}", name_of("hops"));
     }
-    // If a directory shadows a shipped scenario's name, the error suggests the scenario's full path.
+    // If a local directory has the name of a built-in scenario, the error suggests that scenario's full path.
     std::fs::create_dir(folder.join("restore")).expect("there is room");
     folder.run("check restore").assert_error(2, "did you mean `scenarios/restore.toml`?");
     folder.run("check scenarios/restore.toml").assert_code(0);
@@ -103,7 +103,7 @@ fn every_scenario_that_is_listed_can_be_shown_and_says_how_to_get_its_file() {
         let text = folder.run_args(&["init", "--from", full, "-"]).assert_code(0).stdout;
         assert!(text.contains("# Question: ") && full.ends_with(name), "{text}");
     }
-    // Local scenarios are listed among the shipped ones, without duplicate names.
+    // Files in a local `scenarios` directory are listed together with the built-in scenarios, each name once.
     for file in ["hops", "team", "ours/one"] {
         let text = format!("about = \"Ours?\"{MINIMAL_SCENARIO}");
         folder.write(format!("scenarios/{file}.toml"), text);
@@ -157,7 +157,8 @@ fn errors_in_stdin_are_reported_like_errors_in_a_file() {
 fn an_interrupt_ends_the_wait_for_standard_input() {
     let mut child = rollproof(&["check", "-"]).stdin(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
     let mut input = child.stdin.take().expect("stdin is a pipe");
-    // This is more than a pipe holds, so the write returns only once the command reads, with its handler installed.
+    // Write more than a pipe buffer holds. The write returns only once rollproof reads stdin, by which time it has
+    // installed its SIGINT handler.
     std::io::Write::write_all(&mut input, &vec![b'\n'; 256 << 10]).expect("the command reads its input");
     let signal = Command::new("kill").args(["-INT", &child.id().to_string()]).status().expect("Unix has kill");
     let ended = CommandOutput::from(child.wait_with_output().expect("it ends"));
@@ -302,7 +303,6 @@ fn interrupted_run_exits_130_and_leaves_no_partial_output() {
     assert!(ended.stdout.is_empty() && !out.exists());
 }
 
-/// Writes a file of measured leader failover times and returns its path.
 fn write_measurements(folder: &TestDir, name: &str, seconds: &[f64], params: &str) -> String {
     let line = |(rep, secs): (usize, &f64)| {
         format!(

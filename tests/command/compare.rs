@@ -1,4 +1,5 @@
-//! Tests `rollproof compare`: variant grids, shared infrastructure, ranking and reports.
+//! Tests `rollproof compare`: which scenario variants it generates, which infrastructure defaults they share, how it
+//! ranks them, and its reports.
 
 use std::path::PathBuf;
 
@@ -192,11 +193,15 @@ fn a_strategy_that_changes_no_version_does_not_beat_an_upgrade() {
 
 #[test]
 fn a_later_ranking_criterion_decides_if_an_earlier_one_is_not_significant() {
-    // After correcting for three pairwise tests, six failures in six seeds are not significant, but the difference in
-    // time at risk of dropping requests is.
-    let found = run_comparison("", &[], &["app.web.pre_stop=0s,10s,25s"], SEED_COUNT);
-    assert!(found.rows[2].refuted == SEED_COUNT && found.pairs[1].p > 0.05, "{}", one_line_report(&found));
-    assert_eq!(found.winner.as_deref(), Some("app.web.pre_stop=10s"), "{}", one_line_report(&found));
+    // With a preStop sleep of 0 s, all six seeds fail, but that is not significant after correcting for three pairwise
+    // tests. The difference in how long requests can be lost is significant, and decides.
+    let comparison = run_comparison("", &[], &["app.web.pre_stop=0s,10s,25s"], SEED_COUNT);
+    assert!(
+        comparison.rows[2].refuted == SEED_COUNT && comparison.pairs[1].p > 0.05,
+        "{}",
+        one_line_report(&comparison)
+    );
+    assert_eq!(comparison.winner.as_deref(), Some("app.web.pre_stop=10s"), "{}", one_line_report(&comparison));
 }
 
 #[test]
@@ -209,7 +214,8 @@ fn maintenance_windows_and_cost_follow_from_the_objective_and_the_node_price() {
     assert_eq!(found.no_winner, Some(NoWinner::ObjectivesNotMet), "both take longer than ten minutes");
 }
 
-/// The keys of a random `[[variant]]`. Some lose requests, and some are blocked by their PodDisruptionBudget.
+/// Generates the TOML settings of one `[[variant]]` table for `rollproof compare`. Some variants lose requests, and
+/// some are blocked by their PodDisruptionBudget.
 fn any_variant() -> impl Strategy<Value = String> {
     let strategies = vec!["eks-managed", "eksctl", "karpenter-drift", "gke-surge", "blue-green-manual", "kubeadm"];
     let parts = (prop::sample::select(strategies), prop::sample::select(vec!["0s", "10s", "10s"]), 0..3, 3..5);
@@ -252,7 +258,7 @@ fn reordering_variants_changes_no_figure() {
     for_all(8, orders, |(variants, order)| {
         let figures = |found: Comparison| {
             let mut result: Value = serde_json::from_str(&json::render(&found)).expect("it is JSON");
-            // These JSON fields echo the input, so they depend on the order of the variants.
+            // Ignore the JSON fields that repeat the input, because they list the compared scenarios in input order.
             (result["factors"], result["scenario"]) = (Value::Null, Value::Null);
             result
         };
@@ -280,8 +286,8 @@ fn an_unfinished_upgrade_never_outranks_a_finished_one_that_meets_the_objectives
 fn each_compared_variant_matches_separate_runs_of_its_scenario() {
     for_all(8, prop::collection::vec(any_variant(), 2), |variants| {
         for row in compare_variants(variants.iter().enumerate(), 3).rows {
-            let plan = parse("row.toml", &row.document, &[]);
-            let runs = [1, 2, 3].map(|seed| plan.run(seed).expect("it runs"));
+            let scenario = parse("row.toml", &row.document, &[]);
+            let runs = [1, 2, 3].map(|seed| scenario.run(seed).expect("it runs"));
             let median = |of: fn(&rollproof::sim::Outcome) -> f64| {
                 let mut values = runs.each_ref().map(of);
                 values.sort_by(f64::total_cmp);
@@ -311,7 +317,6 @@ fn variant_names_are_escaped_in_every_report() {
     assert!([html, markdown, csv, one_line_report(&found)].iter().all(|text| !text.contains('\u{1b}')));
 }
 
-/// Runs the command in `working_dir` and returns the directory of its result.
 fn run_and_find_result_dir(working_dir: &TestDir, command_line: &str, output_dir: &str) -> PathBuf {
     working_dir.run(&format!("{command_line} --out {output_dir}")).assert_code(0);
     first_subdirectory(&working_dir.join(output_dir).join("shop"))
@@ -320,12 +325,12 @@ fn run_and_find_result_dir(working_dir: &TestDir, command_line: &str, output_dir
 #[test]
 fn shards_and_threads_give_the_same_reports() {
     let home = &TestDir::with_files(&[("shop.toml", BASE_SCENARIO_TOML)]);
-    // Only the compared `karpenter-drift` has a `budget` setting; the scenario file's strategy has none.
-    let words = "compare shop.toml --set strategy.budget=50% --strategies eks-managed,karpenter-drift \
+    // `--set strategy.budget` must be accepted although only one compared strategy, `karpenter-drift`, has that key.
+    let command_line = "compare shop.toml --set strategy.budget=50% --strategies eks-managed,karpenter-drift \
                  --vary app.*.pre_stop=0s,10s --seeds 3 --write html,markdown,csv-seeds";
-    let whole = run_and_find_result_dir(home, &format!("{words} --jobs 1"), "whole");
+    let whole = run_and_find_result_dir(home, &format!("{command_line} --jobs 1"), "whole");
     for shard in ["1/2", "2/2"] {
-        run_and_find_result_dir(home, &format!("{words} --jobs 3 --shard {shard}"), "shards");
+        run_and_find_result_dir(home, &format!("{command_line} --jobs 3 --shard {shard}"), "shards");
     }
     let merged = run_and_find_result_dir(home, "merge shards --jobs 2", "merged");
     for file in ["result.json", "report.txt", "report.html", "summary.md", "seeds.csv", "heat-map.svg"] {
@@ -356,7 +361,7 @@ fn with_one_fault_a_slower_variant_without_flaws_wins() {
         one_line_report(&found)
     );
 
-    // No requested fault has a target, so nothing is known about the risk.
+    // The scenario has no webhook, so this fault cannot be injected, and no failure under faults is measured.
     risk.proof.kinds = ask::kinds(&["webhook-backend-down".to_owned()]).unwrap();
     assert_eq!(
         run_comparison_with_risk("", &["kops"], &vary, SEED_COUNT, Some(&risk)).no_winner,

@@ -10,7 +10,8 @@ use serde_json::Value;
 
 use crate::common::{TestDir, repository_root};
 
-/// The same upgrade as the recorded one: in place, with `kubectl drain --delete-emptydir-data`.
+/// Arguments that simulate what was done on the real cluster: an in-place upgrade with `kubectl drain
+/// --delete-emptydir-data`.
 const RECORDED_UPGRADE_ARGS: &str = "--strategy kubeadm --set strategy.delete_emptydir_data=true";
 
 /// The recorded outcome of one upgrade on a real control plane: one line of `truth.jsonl`.
@@ -34,7 +35,7 @@ fn recording_dir() -> PathBuf {
     repository_root().join("tests/conformance/recorded")
 }
 
-/// Returns how rollproof disagrees with the real outcome, if it does.
+/// Simulates an upgrade that was recorded on a real cluster, and describes how the results differ, if they do.
 fn disagreement_with_recording(case: &RecordedUpgrade) -> Option<String> {
     let folder = TestDir::new();
     let mut compressed = GzDecoder::new(File::open(recording_dir().join(&case.dump)).expect("the dump exists"));

@@ -30,11 +30,13 @@ impl CommandOutput {
     }
 }
 
-/// A directory with `bin` (all of PATH), `cluster` (the stand-in's answers) and `work` (the working directory).
+/// A temporary directory that fakes a cluster. `bin` holds a fake kubectl and is the whole PATH, `cluster` holds that
+/// kubectl's responses, and `work` is the working directory.
 struct FakeClusterDir(TestDir);
 
 impl FakeClusterDir {
-    /// A cluster of three nodes, where `web` finds the address of `stock` in a ConfigMap.
+    /// Creates a fake cluster with three nodes and two Deployments. Deployment `web` reads the address of Deployment
+    /// `stock` from a ConfigMap.
     fn new() -> FakeClusterDir {
         let sandbox = FakeClusterDir(TestDir::new());
         for dir in ["bin", "work"] {
@@ -160,7 +162,6 @@ fn config_map_json() -> Value {
     kubernetes_object("v1", "ConfigMap", "settings", json!({ "data": data }))
 }
 
-/// The locations of the import's warnings that have this code.
 fn warning_locations(imported: &Value, code: &str) -> Vec<String> {
     let messages = imported["messages"].as_array().unwrap().iter().filter(|message| message["code"] == code);
     messages.map(|message| message["place"].as_str().unwrap().to_owned()).collect()

@@ -1,4 +1,4 @@
-//! Damaged input never gives HOLDS, and commands neither overwrite nor leak the user's files.
+//! Tests that corrupted manifests never pass, and that commands neither overwrite nor leak the user's files.
 
 use std::fs;
 
@@ -8,7 +8,6 @@ use rand_chacha::ChaCha8Rng;
 use crate::common::TestDir;
 use crate::harness::{CommandOutput, first_subdirectory};
 
-/// A workload that survives an upgrade on its own.
 const SAFE_WORKLOAD_YAML: &str = r#"apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -81,10 +80,10 @@ fn corrupt_pdb_yaml(pdb: &str, rng: &mut ChaCha8Rng) -> String {
     let relaxed = |text: &str| text.replace(": 0", ": 1");
     match rng.random_range(0..4) {
         0 => {
-            // Truncating inside the last label value, or right after the `maxUnavailable` line, would leave a valid
-            // object.
-            let cut = &pdb[..rng.random_range(1..=pdb.rfind("web").expect("the selector has a value"))];
-            return cut.strip_suffix(": 0\n").unwrap_or(cut).to_owned();
+            // Truncate the YAML at random, but not inside its last label value or right after the `maxUnavailable`
+            // line: both would leave a valid object.
+            let truncated = &pdb[..rng.random_range(1..=pdb.rfind("web").expect("the selector has a value"))];
+            return truncated.strip_suffix(": 0\n").unwrap_or(truncated).to_owned();
         }
         1 => {
             let indent = lines[line].len() - lines[line].trim_start().len();
@@ -115,8 +114,8 @@ fn a_failing_manifest_set_never_passes_after_detectable_corruption() {
             true => run_on_files(&[("app.yaml", SAFE_WORKLOAD_YAML), ("damaged.yaml", &damaged)]),
             false => run_on_files(&[("damaged.yaml", &format!("{SAFE_WORKLOAD_YAML}---\n{damaged}"))]),
         };
-        // Most damage is rejected with exit code 2. A tab is harmless in JSON, so the PodDisruptionBudget then still
-        // refutes the upgrade (exit code 1).
+        // rollproof rejects most corrupted files (exit code 2). A tab is harmless in JSON, so there the
+        // PodDisruptionBudget is still read and blocks the upgrade (exit code 1).
         let is_refused = ended.code == Some(2) && ended.text().contains("damaged.yaml:");
         assert!(is_refused || ended.code == Some(1), "seed {seed}:\n{damaged}\n{}", ended.text());
     }

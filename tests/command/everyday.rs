@@ -31,7 +31,6 @@ rps = 20
 name = "kops-1.15"
 "#;
 
-/// The result folder of the only run or proof under `out`.
 fn result_folder(home: &Path) -> PathBuf {
     first_subdirectory(&first_subdirectory(&home.join("out")))
 }
@@ -187,7 +186,7 @@ fn result_is_printed_even_if_it_cannot_be_saved() {
     assert_eq!((code, shown.as_str()), (Some(5), ""), "a part is nothing but its files");
 }
 
-/// Without a time budget, this proof would run for days.
+/// The proof asks for a billion seeds, so it would run for days without `--time-budget`.
 #[test]
 fn time_budget_stops_a_proof_and_marks_its_baseline_unfinished() {
     let home = TestDir::with_files(&[("plan.toml", SINGLE_REPLICA)]);
@@ -219,7 +218,7 @@ fn resource_quantities_are_parsed_as_in_kubernetes() {
     }
 }
 
-/// A user who forgot to add traffic must not read HOLDS as "no requests are lost".
+/// A user who forgot to define client traffic must not take a passing verdict to mean that no requests are lost.
 #[test]
 fn scenario_without_traffic_warns_that_request_loss_is_untested() {
     let (apps, _) = SINGLE_REPLICA.split_once("[[node_pool]]\nname = \"clients\"").expect("it is there");

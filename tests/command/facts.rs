@@ -67,9 +67,10 @@ fn find_client_group<'p>(plan: &'p Scenario, name: &str) -> Option<&'p ClientGro
     plan.spec.groups.iter().find(|group| format!("{}/{}", plan.spec.apps[group.app].name, group.name) == name)
 }
 
-/// Returns what the scenario's `[assumed]` table lists under `topic`: the objects for which the import assumed a value.
-fn assumption_subjects(plan: &Scenario, topic: &str) -> Vec<String> {
-    let root: toml::Table = scenario::document(plan).parse().expect("valid TOML");
+/// Returns the names of the objects for which the import assumed a value, as listed under the key `topic` of the
+/// scenario's `[assumed]` table.
+fn assumption_subjects(scenario: &Scenario, topic: &str) -> Vec<String> {
+    let root: toml::Table = scenario::document(scenario).parse().expect("valid TOML");
     let entries = root["assumed"].get(topic).and_then(toml::Value::as_array).into_iter().flatten();
     let names = entries.flat_map(|entry| entry["of"].as_array().expect("an array"));
     names.filter_map(toml::Value::as_str).map(str::to_owned).collect()
@@ -88,27 +89,27 @@ fn manifest_dir(manifests: &str, facts: &str) -> TestDir {
 fn a_facts_file_entry_replaces_only_its_own_assumption() {
     let facts = "[workload.\"shop/web\"]\nrps = 250\nstart_up = \"40s\"\n\
                  [workload.\"shop/cart\"]\non_sigterm = \"drain\"\nconnections = \"keep-alive\"\nretries = 2\n";
-    let plan = imported_scenario(&shop_manifests(), facts);
-    assert_eq!(assumption_subjects(&plan, "request-rate"), ["cart/web"]);
-    assert_eq!(assumption_subjects(&plan, "start-up"), ["cart"]);
-    assert_eq!(assumption_subjects(&plan, "sigterm"), ["web"]);
-    assert_eq!(assumption_subjects(&plan, "keep-alive"), ["web/users"]);
+    let scenario = imported_scenario(&shop_manifests(), facts);
+    assert_eq!(assumption_subjects(&scenario, "request-rate"), ["cart/web"]);
+    assert_eq!(assumption_subjects(&scenario, "start-up"), ["cart"]);
+    assert_eq!(assumption_subjects(&scenario, "sigterm"), ["web"]);
+    assert_eq!(assumption_subjects(&scenario, "keep-alive"), ["web/users"]);
     let (users, calls) =
-        (find_client_group(&plan, "web/users").unwrap(), find_client_group(&plan, "cart/web").unwrap());
+        (find_client_group(&scenario, "web/users").unwrap(), find_client_group(&scenario, "cart/web").unwrap());
     assert_eq!((users.rate.as_f64(), users.connections), (250.0, Connections::New));
     assert_eq!((calls.connections, calls.idempotent, calls.retries), (Connections::LastUsed, false, 2));
-    assert_eq!(plan.spec.apps[calls.app].on_sigterm, OnSigterm::Drain);
-    assert_eq!(plan.spec.apps[users.app].start_up.median().as_secs_f64(), 40.0);
+    assert_eq!(scenario.spec.apps[calls.app].on_sigterm, OnSigterm::Drain);
+    assert_eq!(scenario.spec.apps[users.app].start_up.median().as_secs_f64(), 40.0);
 }
 
 #[test]
 fn a_facts_file_entry_equal_to_the_assumed_value_removes_the_assumption() {
-    let plan = imported_scenario(
+    let scenario = imported_scenario(
         &shop_manifests(),
         "workload.\"shop/web\" = { rps = 10, connections = \"new\", on_sigterm = \"close-idle\" }",
     );
     for topic in ["request-rate", "keep-alive", "sigterm"] {
-        assert!(assumption_subjects(&plan, topic).iter().all(|name| name.starts_with("cart")), "{topic}");
+        assert!(assumption_subjects(&scenario, topic).iter().all(|name| name.starts_with("cart")), "{topic}");
     }
 }
 
@@ -116,10 +117,10 @@ fn a_facts_file_entry_equal_to_the_assumed_value_removes_the_assumption() {
 fn facts_add_change_and_remove_clients() {
     let facts = "[workload.\"shop/cart\"]\nrps = 5\ntimeout = \"1s\"\ncallers.\"shop/web\".rps = 0\n\
                  [workload.\"shop/web\"]\nrps = 0\nretries = 1\ncallers.\"shop/cart\" = { rps = 0.5, retries = 3 }\n";
-    let plan = imported_scenario(&shop_manifests(), facts);
-    assert!(find_client_group(&plan, "cart/web").is_none() && find_client_group(&plan, "web/users").is_none());
+    let scenario = imported_scenario(&shop_manifests(), facts);
+    assert!(find_client_group(&scenario, "cart/web").is_none() && find_client_group(&scenario, "web/users").is_none());
     let (users, calls) =
-        (find_client_group(&plan, "cart/users").unwrap(), find_client_group(&plan, "web/cart").unwrap());
+        (find_client_group(&scenario, "cart/users").unwrap(), find_client_group(&scenario, "web/cart").unwrap());
     assert_eq!((users.rate.as_f64(), users.timeout.as_secs_f64()), (5.0, 1.0));
     assert_eq!((calls.rate.as_f64(), calls.retries), (0.5, 3));
 }
@@ -183,12 +184,12 @@ fn facts_file_accepts_every_objective_key_of_a_scenario() {
         let error = try_import(&shop_manifests(), &format!("objective.{key} = true")).unwrap_err();
         assert!(!error.contains("unknown key"), "{error}");
     }
-    let plan = imported_scenario(
+    let scenario = imported_scenario(
         &shop_manifests(),
         "[objective]\nmax_lost = 7\nquorum_breaks = \"any\"\nfaults.1.max_exposed = \"1m\"",
     );
-    assert_eq!((plan.objective.max_lost, plan.objective.quorum_breaks), (Some(7), None));
-    assert_eq!(plan.objective_with_faults[0].1.max_exposed.map(|span| span.as_secs_f64()), Some(60.0));
+    assert_eq!((scenario.objective.max_lost, scenario.objective.quorum_breaks), (Some(7), None));
+    assert_eq!(scenario.objective_with_faults[0].1.max_exposed.map(|span| span.as_secs_f64()), Some(60.0));
 }
 
 #[test]

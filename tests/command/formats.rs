@@ -155,7 +155,6 @@ fn names_are_escaped_in_every_output_format() {
     }
 }
 
-/// All strings inside a JSON value.
 fn all_strings_in(value: &serde_json::Value) -> Vec<&str> {
     match value {
         serde_json::Value::String(text) => vec![text],

@@ -34,7 +34,6 @@ struct CodeBlock<'a> {
     lines: Vec<&'a str>,
 }
 
-/// Splits Markdown into its code blocks and the lines outside them.
 fn split_markdown(text: &str) -> (Vec<CodeBlock<'_>>, Vec<&str>) {
     let (mut blocks, mut prose) = (Vec::new(), Vec::new());
     let mut lines = text.lines();
@@ -49,7 +48,6 @@ fn split_markdown(text: &str) -> (Vec<CodeBlock<'_>>, Vec<&str>) {
     (blocks, prose)
 }
 
-/// The name and text of the README and of each page of the manual.
 fn readme_and_manual_pages() -> impl Iterator<Item = (&'static str, &'static str)> {
     std::iter::once(("README", README_TEXT)).chain(PAGES.iter().map(|page| (page.name, page.text)))
 }
@@ -90,7 +88,7 @@ impl ExampleDir {
             .env_clear()
             .env("PATH", path)
             .env("KUBECONFIG", self.0.join("kubeconfig"))
-            // Slurm and Kubernetes set these for the sharding recipes.
+            // The manual's examples for splitting a proof across jobs read the job index that Slurm or Kubernetes sets.
             .envs([("SLURM_ARRAY_TASK_ID", "1"), ("JOB_COMPLETION_INDEX", "1")])
             .output()
             .expect("bash runs");
@@ -115,7 +113,8 @@ impl ExampleDir {
         Ok(stdout)
     }
 
-    /// Runs the `rollproof prove` command of a CI or cluster recipe, and checks that it writes the requested reports.
+    /// Runs a `rollproof prove` command from one of the manual's CI or Kubernetes Job examples, and checks that it
+    /// writes the requested report files.
     fn run_ci_prove_command(&self, arguments: &str) -> Result<(), String> {
         let command = format!("rollproof prove {arguments}");
         if arguments.contains("--baseline") && !self.0.join("plans/baseline.json").exists() {
@@ -190,7 +189,7 @@ fn a_wrong_example_in_the_manual_is_reported() {
     }
 }
 
-/// Commands inside sentences often omit their arguments, so most are only parsed, by appending `--help`.
+/// The manual's prose quotes commands without arguments, so most are only checked for syntax, with `--help`.
 #[test]
 fn commands_in_sentences_are_valid() {
     let workspace = ExampleDir::new();
@@ -207,7 +206,6 @@ fn commands_in_sentences_are_valid() {
     assert_no_failures(&failures);
 }
 
-/// The Markdown files in `docs/`.
 fn manual_files() -> Vec<PathBuf> {
     let entries = fs::read_dir(repository_root().join("docs")).expect("docs is readable");
     let paths = entries.map(|entry| entry.expect("the entry is readable").path());
@@ -253,7 +251,7 @@ fn every_page_is_linked_from_the_readme_and_served_by_the_guide() {
     for file in manual_files() {
         let name = format!("docs/{}", file.file_name().expect("a file name").to_string_lossy());
         assert!(README_TEXT.contains(&format!("]({name})")), "the README does not link to {name}");
-        // `rollproof guide` omits the scenario reference, whose tables are too wide for a terminal.
+        // `rollproof guide` has every page of the manual except the scenario reference, which is too wide for it.
         assert!(
             name == reference::REFERENCE_PAGE_PATH || find(&name).is_some(),
             "src/guide/mod.rs does not list {name}"

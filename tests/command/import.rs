@@ -99,7 +99,7 @@ fn unusable_files_exit_2_with_location_and_fix() {
     files.run("run large.yaml nodes.yaml").assert_code(1).assert_stdout_has("pods of workload web are Pending");
 }
 
-/// A symbolic link could form a cycle or lead to the whole file system.
+/// Following a symlink to a directory could loop, or make the import read the whole file system.
 #[test]
 #[cfg(unix)]
 fn directory_symlinks_are_skipped_with_a_warning_and_devices_are_rejected() {

@@ -1,11 +1,13 @@
-//! Verdicts on manifests whose clients and load balancers the import has to assume.
+//! Tests verdicts on manifests that do not say who calls a workload or which load balancer it uses, so that the import
+//! must assume both.
 
 use crate::common::TestDir;
 
 const READINESS_PROBE_YAML: &str = "readinessProbe: {tcpSocket: {port: 80}, periodSeconds: 5},";
 const PRESTOP_HOOK_YAML: &str = "lifecycle: {preStop: {exec: {command: [sleep, '10']}}},";
 
-/// A Deployment with a PodDisruptionBudget and a Service. `container_fields` holds further fields of its container.
+/// Returns the manifests of a Deployment, its Service and its PodDisruptionBudget. `container_fields` is YAML to add to
+/// the container.
 fn workload_yaml(name: &str, replicas: u32, service_type: &str, container_fields: &str) -> String {
     format!(
         "---

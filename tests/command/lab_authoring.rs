@@ -1,4 +1,5 @@
-//! Tests a teacher's own labs: the folder format, its errors, and locks that a student cannot lift.
+//! Tests exercises that a teacher writes for `rollproof lab`: their directory format, its error messages, and that
+//! students cannot change locked settings.
 
 use std::fs;
 use std::path::Path;
@@ -6,7 +7,6 @@ use std::path::Path;
 use crate::common::{TestDir, repository_root};
 use crate::labs::replace_in_file;
 
-/// A scenario without workers, which is quick to simulate.
 const WORKERLESS_SCENARIO_TOML: &str = "schema = 1
 cluster.version = { from = '1.14.10', to = '1.15.7' }
 cluster.control_plane.replicas = 1
@@ -35,7 +35,7 @@ fn write_lab(home: &TestDir, folder: &Path) {
     }
 }
 
-/// A temporary directory with the lab in `course/quorum`.
+/// Creates a temporary directory with a teacher's exercise for `rollproof lab` in `course/quorum`.
 fn temp_dir_with_lab() -> TestDir {
     let home = TestDir::new();
     write_lab(&home, Path::new("course/quorum"));
@@ -74,10 +74,10 @@ fn a_student_cannot_unlock_keys_by_editing_any_file_in_their_directory() {
     assert_run(home, "lab start course/quorum class/eve/q", 0, &["Keep quorum."]);
     replace_in_file(&own.join("plan.toml"), "strategy.name", "objective.quorum_breaks = 9\nstrategy.name");
     for forged in [own.clone(), own.join("forged")] {
-        let plan = home.read(own.join("plan.toml"));
+        let scenario = home.read(own.join("plan.toml"));
         write_lab(home, &forged);
         replace_in_file(&forged.join("lab.toml"), "['cluster.control_plane.replicas']", "true");
-        assert_eq!(fs::read_to_string(own.join("plan.toml")).ok(), Some(plan));
+        assert_eq!(fs::read_to_string(own.join("plan.toml")).ok(), Some(scenario));
         home.write(own.join("lab.id"), format!("lab = 'quorum'\nfolder = '{}'", forged.display()));
         assert_run(home, "lab check class/eve/q", 2, &["lies inside the directory"]);
         assert_run(home, "lab check class/eve/q --lab course/quorum", 1, &["objective.quorum_breaks"]);

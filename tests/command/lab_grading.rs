@@ -1,4 +1,5 @@
-//! Tests which solutions the built-in labs accept, in both editions, and how a class is graded.
+//! Tests which solutions the built-in exercises of `rollproof lab` accept, in their current and earlier versions, and
+//! how a class of students is graded.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -7,7 +8,7 @@ use crate::common::{TestDir, repository_root};
 use crate::harness::run_in;
 use crate::labs::replace_in_file;
 
-/// A temporary directory with one student's lab in `lab/`.
+/// A temporary directory in which a student works on one `rollproof lab` exercise, in `lab/`.
 struct StudentDir(TestDir);
 
 impl StudentDir {
@@ -17,14 +18,12 @@ impl StudentDir {
         student
     }
 
-    /// Creates a student's directory by copying a fixture from `tests/released`, as saved by an earlier release.
     fn from_released_fixture(fixture: &str) -> StudentDir {
         let student = StudentDir(TestDir::new());
         copy_files(&repository_root().join("tests/released").join(fixture), &student.file(""));
         student
     }
 
-    /// Starts from the reference solution of the lab with this number and name.
     fn with_solution(number: &str, name: &str) -> StudentDir {
         let student = StudentDir::start_lab(number);
         copy_files(&repository_root().join("src/lab/builtin").join(name).join("solution"), &student.file(""));

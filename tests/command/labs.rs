@@ -1,4 +1,5 @@
-//! Tests the first edition of the labs through the library, and the `lab` commands from a student's point of view.
+//! Tests the original version of the built-in exercises through the library, and the `rollproof lab` commands as a
+//! student uses them.
 
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
@@ -19,8 +20,8 @@ fn check_lab(lab: &Lab, text: &str, answers: &str) -> LabCheck {
 #[test]
 fn every_labs_starting_scenario_fails_for_the_intended_reason() {
     for (place, lab) in lab::CATALOG.iter().enumerate() {
-        let plan = parse_scenario(lab.start);
-        assert_eq!(lab::of_plan(&plan.name).map(|(number, _)| number), Some(place + 1), "{}", lab.slug);
+        let scenario = parse_scenario(lab.start);
+        assert_eq!(lab::of_plan(&scenario.name).map(|(number, _)| number), Some(place + 1), "{}", lab.slug);
         match (check_lab(lab, lab.start, &lab.answers().unwrap_or_default()), lab.law) {
             (LabCheck::Fails(why, Some(found)), Some(law)) => {
                 assert_eq!(found.law, law, "{}: {why}", lab.slug);
@@ -47,7 +48,6 @@ fn apply_edit(lab: &Lab, from: &str, to: &str) -> String {
     lab.start.replacen(from, to, 1)
 }
 
-/// The TOML header that starts a stage of a custom upgrade plan.
 const STAGE_HEADER: &str = "[[strategy.stage]]";
 
 #[test]
@@ -128,15 +128,15 @@ fn obvious_wrong_answers_do_not_pass_a_lab() {
             assert!(matches!(found, LabCheck::Fails(..)), "{}, {stages}: {found:?}", lab.slug);
         }
     }
-    // The fault destroys etcd's data while a control-plane node boots. A plan that boots none only evades it, and must
-    // not pass.
-    let swapped =
+    // This exercise destroys etcd's data while a control-plane node boots. An in-place upgrade boots no node and merely
+    // avoids the fault, so it must not pass.
+    let in_place_steps =
         "{ swap = [\"etcd\", \"kube-apiserver\", \"kube-controller-manager\", \"kube-scheduler\"] }, \"kubelet\"";
     let steps = "\"kubelet\", { gate = [\"node-ready\", \"apps\"], every = \"10s\", times = 2, again = \"10s\" }";
     let workers = one("workers", steps).replace("\"a\"", "\"b\"");
     let (before, _) = of::etcd_backup::LAB.start.split_once(STAGE_HEADER).expect("its plan has stages");
     let (_, after) = of::etcd_backup::LAB.start.split_once("# A script").expect("it has a fault");
-    let around = format!("{before}{}{workers}# {after}", one("masters", swapped));
+    let around = format!("{before}{}{workers}# {after}", one("masters", in_place_steps));
     let found = check_lab(&of::etcd_backup::LAB, &around, "");
     assert!(
         matches!(&found, LabCheck::Fails(why, _) if why.contains("never reaches the injection point")),
@@ -218,7 +218,6 @@ fn texts_fit_a_terminal_and_every_lab_has_a_goal_and_hints() {
     }
 }
 
-/// The expected answers to the labs' questions must match the program's actual output.
 #[test]
 fn expected_lab_answers_match_the_program_output() {
     let run = |words: &[&str]| TestDir::new().run_args(words).stdout;
@@ -242,7 +241,6 @@ fn expected_lab_answers_match_the_program_output() {
     assert!(why.starts_with("    longest upgrade phases: surge-wait "), "{compared}");
 }
 
-/// Replaces the first occurrence of `from` in a file.
 pub(crate) fn replace_in_file(path: &Path, from: &str, to: &str) {
     let text = std::fs::read_to_string(path).expect("the file is readable");
     assert!(text.contains(from), "{}: {from}", path.display());
@@ -326,8 +324,7 @@ fn lab_answers_prints_solutions_with_explanations() {
     home.run("lab answers 19").assert_code(2).assert_has("there is no lab 19");
 }
 
-/// Creates labs for three students: one passed two labs, one has a broken file, and one's name is a spreadsheet
-/// formula.
+/// Creates labs for three students: one passed two, one has a broken file, and one's name is a spreadsheet formula.
 fn create_class(home: &TestDir) {
     for (student, number) in [("ada", "1"), ("ada", "5"), ("ben", "10"), ("=1+1", "13")] {
         let folder = format!("class/{student}/lab-{number}");
@@ -336,7 +333,7 @@ fn create_class(home: &TestDir) {
     home.write("class/ada/lab-1/plan.toml", lab::exercises::why_ha::LAB.solution);
     home.write("class/ada/lab-5/answers.toml", lab::exercises::version_flow::LAB.answered());
     home.write("class/ben/lab-10/web.yaml", "apiVersion: v1\nkind: [Service\n");
-    // An earlier release wrote a `.passed` file after a passed check. `lab status` must not trust that file.
+    // An earlier release wrote a `.passed` file into a solved exercise. `rollproof lab status` must not trust it.
     home.write("class/=1+1/lab-13/.passed", "");
 }
 

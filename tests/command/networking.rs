@@ -1,5 +1,4 @@
-//! Tests cluster DNS, client address caching, Gateways and layer 2 load balancers, from manifests to findings and
-//! patches.
+//! Tests cluster DNS, client address caching, Gateways and layer 2 load balancers, from manifests to patches.
 
 #![expect(clippy::unwrap_used, reason = "a panic in a helper fails the test that called it")]
 
@@ -10,7 +9,8 @@ use crate::common::TestDir;
 const FAST_PROBE_TIMING_YAML: &str = "periodSeconds: 2, failureThreshold: 1";
 const PRESTOP_SLEEP_YAML: &str = "lifecycle: {preStop: {exec: {command: [sleep, '15']}}}";
 
-/// A workload `NAMESPACE/NAME` with one container. `spec`, `pod` and `container` are further fields.
+/// Returns the manifest of a one-container workload whose `id` is `NAMESPACE/NAME`. `spec`, `pod` and `container` are
+/// YAML to add to its spec, pod spec and container.
 fn workload_yaml(kind: &str, id: &str, spec: &str, pod: &str, container: &str) -> String {
     let (namespace, name) = id.split_once('/').unwrap();
     format!(
@@ -34,7 +34,8 @@ fn pdb_yaml(id: &str) -> String {
     object_yaml("policy/v1 PodDisruptionBudget", id, &spec)
 }
 
-/// Two replicas of `shop/web` that survive a drain, behind a Service with these further fields.
+/// Returns the manifests of a two-replica Deployment `shop/web` that survives a drain, with its Service and
+/// PodDisruptionBudget. `service_fields` is YAML to add to the Service's spec.
 fn web_manifests(service_fields: &str) -> String {
     let container = format!("image: nginx, readinessProbe: {{tcpSocket: {{port: 80}}}}, {PRESTOP_SLEEP_YAML}");
     let spec = format!("spec: {{selector: {{app: web}}, ports: [{{port: 80}}], {service_fields}}}");
@@ -43,8 +44,8 @@ fn web_manifests(service_fields: &str) -> String {
         + &pdb_yaml("shop/web")
 }
 
-/// CoreDNS without a PodDisruptionBudget. `health_plugin_body` is the body of that plugin, and `probe_timing` the
-/// readiness probe's timing.
+/// Returns CoreDNS manifests without a PodDisruptionBudget. `health_plugin_body` goes into the Corefile's `health`
+/// block, and `probe_timing` into the readiness probe.
 fn coredns_manifests(health_plugin_body: &str, probe_timing: &str) -> String {
     let container =
         format!("image: coredns:v1.11.3, readinessProbe: {{httpGet: {{path: /ready, port: 8181}}, {probe_timing}}}");
@@ -57,7 +58,6 @@ fn coredns_manifests(health_plugin_body: &str, probe_timing: &str) -> String {
         + &object_yaml("v1 Service", "kube-system/kube-dns", service)
 }
 
-/// A DaemonSet on the host network of every node.
 fn host_daemon_set_yaml(id: &str, container: &str) -> String {
     workload_yaml("DaemonSet", id, "", "hostNetwork: true, tolerations: [{operator: Exists}]", container)
 }
@@ -75,7 +75,6 @@ fn run_result_json(manifests: &str, arguments: &str) -> Value {
         .unwrap()
 }
 
-/// The workload and cause of each finding.
 fn finding_workloads_and_causes(result: &Value) -> Value {
     let all = result["findings"].as_array().into_iter().flatten();
     all.map(|finding| json!([finding["workload"], finding["cause"]])).collect()
@@ -85,7 +84,7 @@ fn longest_outage_secs(result: &Value) -> f64 {
     result["requests"]["longest_outage_s"].as_f64().unwrap()
 }
 
-/// One file of the patch that `advise` writes, after checking that the patched manifests hold.
+/// Runs `rollproof advise --patch`, asserts that the patched manifests pass, and returns the patch file `file_name`.
 fn advised_patch_file_text(manifests: &str, arguments: &str, file_name: &str) -> String {
     let (report, directory) =
         run_subcommand_on_manifests("advise", manifests, &format!("--seeds 2 --jobs 1 --patch fixes {arguments}"));
@@ -186,7 +185,8 @@ fn a_lease_holder_without_a_pod_drops_traffic_with_the_local_policy() {
     assert!(longest_outage_secs(&local) > 30.0 && (10.0..21.0).contains(&longest_outage_secs(&any_node)));
 }
 
-/// `shop/web` behind a Gateway whose class has this controller and these further fields.
+/// Returns the manifests of the workload `shop/web` behind a Gateway. The GatewayClass gets this `controllerName` and
+/// the YAML in `class_fields`.
 fn web_behind_gateway(controller: &str, class_fields: &str) -> String {
     let api = "gateway.networking.k8s.io/v1";
     let route = "spec: {parentRefs: [{name: edge}], rules: [{backendRefs: [{name: web, port: 80}]}]}";

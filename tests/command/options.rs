@@ -24,7 +24,6 @@ rps = 10
 name = "kubeadm"
 "#;
 
-/// A Deployment without a preStop hook, and its Service.
 const MANIFESTS_WITHOUT_PRESTOP: &str = "
 apiVersion: apps/v1
 kind: Deployment
@@ -44,7 +43,7 @@ metadata: {name: web}
 spec: {selector: {app: web}, ports: [{port: 80}]}
 ";
 
-/// Options that keep a proof to a few runs.
+/// A `rollproof prove` command line that needs only a few simulation runs.
 const SHORT_PROOF_COMMAND: &str = "prove plan.toml --faults 0 --bound 0.5 --seeds 8";
 
 /// A working directory that contains `plan.toml` and `web.yaml`.
@@ -72,7 +71,6 @@ impl WorkingDir {
         finished.stdout
     }
 
-    /// The contents of the first file of this name under a subdirectory.
     fn read_first_file_named(&self, dir: &str, name: &str) -> Option<String> {
         fn find_path_named(path: &Path, name: &str) -> Option<PathBuf> {
             let mut entries = std::fs::read_dir(path).ok()?.map(|entry| entry.unwrap().path());
@@ -82,13 +80,11 @@ impl WorkingDir {
     }
 }
 
-/// The lines of a help section, up to the next heading.
 fn help_section_lines<'h>(help: &'h str, heading: &str) -> Vec<&'h str> {
     let lines = help.lines().skip_while(|line| *line != heading).skip(1);
     lines.take_while(|line| line.is_empty() || line.starts_with(' ')).collect()
 }
 
-/// `command` and all commands below it, as listed in the help.
 fn command_and_subcommands(workspace: &WorkingDir, command: &str) -> Vec<String> {
     let help = workspace.stdout(&format!("{command} -h"), &[]);
     let rows = help_section_lines(&help, "Commands:").into_iter().filter(|line| !line.starts_with("   "));
@@ -310,7 +306,8 @@ fn advise_patches_manifests_read_from_stdin() {
 
 #[test]
 fn clap_definitions_are_consistent() {
-    // Generating completions calls `clap::Command::build` on every subcommand, as `Command::debug_assert` does.
+    // Generating shell completions builds every clap subcommand, which runs the same checks as
+    // `clap::Command::debug_assert`.
     WorkingDir::new().run("completions bash", &[]).assert_code(0);
 }
 
@@ -374,7 +371,7 @@ fn every_run_option_has_an_env_var_in_each_command_that_shares_it() {
 
 #[test]
 fn every_alias_resolves_to_its_own_existing_name() {
-    // The table is private, so its rows are read from the source: `(Show, "NAME", &["ALIAS", ...]),`.
+    // Parse the CLI's private `ALIASES` table from its source file. A row is `(Show, "NAME", &["ALIAS", ...]),`.
     let (_, table) = include_str!("../../src/cli/aliases.rs").split_once("ALIASES: &[").unwrap();
     let rows: Vec<&str> = table.lines().skip(1).take_while(|line| *line != "];").collect();
     assert!(rows.len() > 30, "{rows:?}");
@@ -382,12 +379,16 @@ fn every_alias_resolves_to_its_own_existing_name() {
     for row in rows {
         let command = row.trim().strip_prefix('(').unwrap().split_once(", ").unwrap().0.to_lowercase();
         let names: Vec<&str> = row.split('"').skip(1).step_by(2).collect();
-        let real = dir.run(&format!("{command} {}", names[0]), &[]);
-        // A note on stderr would mean that the name is not exactly an existing one.
-        assert_eq!((real.code, real.stderr.as_str()), (Some(0), ""), "{row}");
+        let by_name = dir.run(&format!("{command} {}", names[0]), &[]);
+        // Resolving an alias prints a note on stderr, so empty stderr shows that this name is not itself an alias.
+        assert_eq!((by_name.code, by_name.stderr.as_str()), (Some(0), ""), "{row}");
         for alias in &names[1..] {
             let aliased = dir.run(&format!("{command} {alias}"), &[]);
-            assert!(aliased.code == Some(0) && aliased.stdout == real.stdout, "{command} {alias}: {}", aliased.stderr);
+            assert!(
+                aliased.code == Some(0) && aliased.stdout == by_name.stdout,
+                "{command} {alias}: {}",
+                aliased.stderr
+            );
         }
     }
 }

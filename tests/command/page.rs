@@ -14,7 +14,6 @@ fn render_page(name: &str, overrides: &[&str], seed: u64) -> String {
     replay::render(&outcome, &trace, "rollproof run it").expect("it can be drawn")
 }
 
-/// Parses the JSON data embedded in the page.
 fn embedded_data(page: &str) -> Json {
     let (_, after) = page.split_once("<script type=\"application/json\" id=\"data\">").expect("they are there");
     let (data, _) = after.split_once("</script>").expect("they end");
@@ -57,7 +56,7 @@ fn replay_data_is_in_time_order_and_causes_precede_effects() {
     assert!(chains.len() >= losses && chains.iter().all(whole));
 }
 
-/// Applying all of the page's state changes must give the final state of the run.
+/// Applying every node change that the HTML replay page lists must give the nodes' state at the end of the run.
 #[test]
 fn replaying_all_changes_gives_the_final_node_state() {
     let data = embedded_data(&render_page("book-ch18", &[], 1));
@@ -86,7 +85,7 @@ fn large_cluster_page_has_pod_counts_and_a_bounded_size() {
     assert!(page.len() < 10_000_000, "{}", page.len());
 }
 
-/// A managed control plane hides etcd, so the page's event list and data must omit it too.
+/// Users cannot observe the etcd of a managed control plane, so the HTML replay page must not show it either.
 #[test]
 fn replay_page_omits_etcd_for_a_managed_control_plane() {
     let hidden = render_page("book-ch18", &["strategy.name=\"gke-surge\""], 1);

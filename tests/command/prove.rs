@@ -1,5 +1,5 @@
-//! Tests of proofs: what they find, that counterexamples replay, and that results do not depend on threads,
-//! interruptions or branching from a snapshot.
+//! Tests `prove`, which searches seeds and faults for a violation: what it finds, that its counterexamples replay, and
+//! that its result does not depend on threads, interruptions or cloning a run.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
@@ -29,7 +29,6 @@ fn control_plane_only_scenario(replicas: u32, extra_toml: &str) -> Scenario {
     control_plane_with_strategy(None, replicas, extra_toml)
 }
 
-/// Like `control_plane_only_scenario`, optionally with another strategy.
 fn control_plane_with_strategy(strategy: Option<&str>, replicas: u32, extra_toml: &str) -> Scenario {
     let text = format!(
         "schema = 1\nname = \"masters\"\n[cluster]\nversion = {{ from = \"1.14.10\", to = \"1.15.7\" }}\n\
@@ -54,17 +53,17 @@ fn proof_request(faults: u32, kinds: &[&str], invariants: &[&str]) -> ProveOptio
 }
 
 fn try_prove(
-    plan: &Scenario,
+    scenario: &Scenario,
     request: &ProveOptions,
     jobs: usize,
     journal: &mut dyn Journal,
 ) -> Result<Proof, SearchFailure> {
     let mut work = ExecOptions { journal, ..exec_options(jobs) };
-    prove(plan, request, &mut work)
+    prove(scenario, request, &mut work)
 }
 
-fn run_proof(plan: &Scenario, request: &ProveOptions) -> Proof {
-    try_prove(plan, request, 2, &mut NoJournal).unwrap_or_else(|failed| panic!("{failed}"))
+fn run_proof(scenario: &Scenario, request: &ProveOptions) -> Proof {
+    try_prove(scenario, request, 2, &mut NoJournal).unwrap_or_else(|failed| panic!("{failed}"))
 }
 
 fn as_json(proof: &Proof) -> String {
@@ -88,19 +87,19 @@ fn etcd_crash_during_a_three_node_upgrade_breaks_quorum_and_replays() {
 
 #[test]
 fn five_etcd_members_survive_one_fault_but_not_two_or_a_zone_outage() {
-    let plan = control_plane_only_scenario(5, "");
-    let one = run_proof(&plan, &proof_request(1, &["core"], &["etcd-quorum"]));
+    let scenario = control_plane_only_scenario(5, "");
+    let one = run_proof(&scenario, &proof_request(1, &["core"], &["etcd-quorum"]));
     assert_eq!(one.verdict, Verdict::Holds, "{}", one.finding);
-    let two = run_proof(&plan, &proof_request(2, &["etcd-member-stop"], &["etcd-quorum"]));
+    let two = run_proof(&scenario, &proof_request(2, &["etcd-member-stop"], &["etcd-quorum"]));
     assert_eq!(two.verdict, Verdict::Refuted, "{}", two.finding);
     assert_eq!(two.counterexample.map(|found| found.faults), Some(2));
-    let zone = run_proof(&plan, &proof_request(1, &["zone-outage"], &["etcd-quorum"]));
+    let zone = run_proof(&scenario, &proof_request(1, &["zone-outage"], &["etcd-quorum"]));
     assert_eq!(zone.verdict, Verdict::Refuted, "{}", zone.finding);
 }
 
 #[test]
 fn fault_added_to_a_cloned_run_equals_the_same_fault_in_the_scenario() {
-    let plan = control_plane_only_scenario(3, "");
+    let scenario = control_plane_only_scenario(3, "");
     let kinds = [
         "orchestrator-crash",
         "node-power-off",
@@ -110,10 +109,10 @@ fn fault_added_to_a_cloned_run_equals_the_same_fault_in_the_scenario() {
         "node-link-cut",
     ];
     let kinds: Vec<_> = kinds.iter().map(|name| find(name).expect("a kind")).collect();
-    let aimed = TargetedFault::all(&kinds, &plan.spec);
-    let mut base = Simulation::new(&plan, 7, false).expect("it begins");
+    let aimed = TargetedFault::all(&kinds, &scenario.spec);
+    let mut base = Simulation::new(&scenario, 7, false).expect("it begins");
     let mut compared = 0;
-    while let PauseReason::Phases(begun) = base.advance(&plan, Time::NEVER).expect("it goes on") {
+    while let PauseReason::Phases(begun) = base.advance(&scenario, Time::NEVER).expect("it goes on") {
         for begun in begun {
             let unit = begun.unit.expect("a master");
             let one = &aimed[compared % aimed.len()];
@@ -122,11 +121,11 @@ fn fault_added_to_a_cloned_run_equals_the_same_fault_in_the_scenario() {
                 let fault = one.when(Trigger::Phase { unit, phase: begun.phase, offset });
                 let mut branch = base.clone();
                 branch.add_fault(fault.clone(), Some(begun.at + offset));
-                let branch = branch.complete(&plan, RunOptions::default()).expect("it ends").outcome;
-                let table = with_faults(&plan, &[fault.keys(&plan.spec)]);
+                let branch = branch.complete(&scenario, RunOptions::default()).expect("it ends").outcome;
+                let table = with_faults(&scenario, &[fault.keys(&scenario.spec)]);
                 let whole = scenario::from_table("masters", table, &Extensions::new()).expect("a scenario");
                 let whole = run(&whole, 7, RunOptions::default()).expect("it ends").outcome;
-                assert_eq!(branch.digest, whole.digest, "{:?}", fault.keys(&plan.spec));
+                assert_eq!(branch.digest, whole.digest, "{:?}", fault.keys(&scenario.spec));
                 assert_eq!(branch.requests, whole.requests);
                 compared += 1;
             }
@@ -137,16 +136,16 @@ fn fault_added_to_a_cloned_run_equals_the_same_fault_in_the_scenario() {
 
 #[test]
 fn proof_is_identical_for_any_number_of_threads() {
-    let (plan, ask) = (control_plane_only_scenario(3, ""), proof_request(1, &["etcd-member-stop"], &[]));
-    let alone = try_prove(&plan, &ask, 1, &mut NoJournal).expect("a proof");
+    let (scenario, ask) = (control_plane_only_scenario(3, ""), proof_request(1, &["etcd-member-stop"], &[]));
+    let alone = try_prove(&scenario, &ask, 1, &mut NoJournal).expect("a proof");
     for jobs in [2, 8] {
-        let more = try_prove(&plan, &ask, jobs, &mut NoJournal).expect("a proof");
+        let more = try_prove(&scenario, &ask, jobs, &mut NoJournal).expect("a proof");
         assert_eq!(as_json(&alone), as_json(&more), "{jobs} threads");
     }
 }
 
-/// A proof's progress journal that stores finished batches of simulation runs and sets the stop flag after
-/// `stop_after_batches` of them.
+/// A test `Journal` that records each finished batch of runs, and interrupts the proof after `stop_after_batches`
+/// batches.
 struct StoppingJournal<'s> {
     finished_batches: Vec<(String, RunTotals)>,
     stop_after_batches: usize,
@@ -168,29 +167,30 @@ impl Journal for StoppingJournal<'_> {
 
 #[test]
 fn a_proof_that_was_stopped_and_resumed_gives_the_same_bytes() {
-    let (plan, ask) = (control_plane_only_scenario(3, ""), proof_request(1, &["scheduler-crash"], &["etcd-quorum"]));
-    let whole = run_proof(&plan, &ask);
+    let (scenario, ask) =
+        (control_plane_only_scenario(3, ""), proof_request(1, &["scheduler-crash"], &["etcd-quorum"]));
+    let whole = run_proof(&scenario, &ask);
     for after in 1..whole.batches.len() {
         let stop = AtomicBool::new(false);
         let mut journal = StoppingJournal { finished_batches: Vec::new(), stop_after_batches: after, stop: &stop };
         let mut work = ExecOptions { journal: &mut journal, stop: &stop, ..exec_options(2) };
-        assert!(matches!(prove(&plan, &ask, &mut work), Err(SearchFailure::Stopped)), "after {after} batches");
+        assert!(matches!(prove(&scenario, &ask, &mut work), Err(SearchFailure::Stopped)), "after {after} batches");
         stop.store(false, Ordering::Relaxed);
-        let resumed = try_prove(&plan, &ask, 2, &mut journal).expect("it goes on");
+        let resumed = try_prove(&scenario, &ask, 2, &mut journal).expect("it goes on");
         assert_eq!(as_json(&whole), as_json(&resumed), "after {after} batches");
     }
 }
 
 /// Verifies a proof certificate by running all of its simulations again, as `rollproof verify` does.
 fn verify_certificate(certificate: &Certificate) -> Result<(), String> {
-    let (plan, ask) = certificate.question().map_err(|unusable| unusable.to_string())?;
-    if let Some(why) = certificate.forged(&plan) {
+    let (scenario, ask) = certificate.question().map_err(|unusable| unusable.to_string())?;
+    if let Some(why) = certificate.forged(&scenario) {
         return Err(why);
     }
     let (looks, mut verifier) = (AtomicU64::new(0), Verifier::new(certificate, 1));
     let over = || certificate.was_over(looks.fetch_add(1, Ordering::Relaxed));
     let mut work = ExecOptions { over: &over, journal: &mut verifier, ..exec_options(2) };
-    let again = prove(&plan, &ask, &mut work).map_err(|failed| failed.to_string())?;
+    let again = prove(&scenario, &ask, &mut work).map_err(|failed| failed.to_string())?;
     match (verifier.differing.first(), certificate.disagreement(&again)) {
         (Some(batch), _) => Err(format!("{batch} differs")),
         (None, disagreement) => disagreement.map_or(Ok(()), Err),
@@ -231,14 +231,15 @@ fn certificate_verifies_unless_it_is_tampered_with() {
 
 #[test]
 fn proof_that_runs_out_of_time_is_undecided_and_still_verifies() {
-    let (plan, ask) = (control_plane_only_scenario(3, ""), proof_request(1, &["scheduler-crash"], &["etcd-quorum"]));
+    let (scenario, ask) =
+        (control_plane_only_scenario(3, ""), proof_request(1, &["scheduler-crash"], &["etcd-quorum"]));
     let mut whole = false;
     for after in 0..50 {
         let looks = AtomicU64::new(0);
         let over = || looks.fetch_add(1, Ordering::Relaxed) >= after;
         let mut work = ExecOptions { over: &over, ..exec_options(2) };
-        let proof = prove(&plan, &ask, &mut work).expect("a proof");
-        assert_eq!(verify_certificate(&certificate(&plan, &ask, &proof)), Ok(()), "after {after} looks");
+        let proof = prove(&scenario, &ask, &mut work).expect("a proof");
+        assert_eq!(verify_certificate(&certificate(&scenario, &ask, &proof)), Ok(()), "after {after} looks");
         if proof.verdict == Verdict::Holds {
             whole = true;
             break;
@@ -251,12 +252,13 @@ fn proof_that_runs_out_of_time_is_undecided_and_still_verifies() {
 
 #[test]
 fn every_fault_kind_and_target_round_trips_through_toml() {
-    let plan = common::load("book-ch18", &[]);
-    for aimed in TargetedFault::all(CATALOG, &plan.spec) {
+    let scenario = common::load("book-ch18", &[]);
+    for aimed in TargetedFault::all(CATALOG, &scenario.spec) {
         let mut fault = aimed.when(Trigger::At(Time::ZERO + Span::secs(90)));
         fault.lasting = fault.lasting.map(|lasting| lasting + Span::secs(1));
-        let keys = fault.keys(&plan.spec);
-        let back = scenario::from_table("back", with_faults(&plan, std::slice::from_ref(&keys)), &Extensions::new());
+        let keys = fault.keys(&scenario.spec);
+        let back =
+            scenario::from_table("back", with_faults(&scenario, std::slice::from_ref(&keys)), &Extensions::new());
         let back = back.unwrap_or_else(|refused| panic!("{keys:?}: {refused}"));
         let read = back.faults.last().expect("it has the fault");
         let name = |fault: &rollproof::fault::FaultSpec| fault.kind.entry.name;
@@ -268,8 +270,8 @@ fn every_fault_kind_and_target_round_trips_through_toml() {
 #[test]
 fn fault_settings_round_trip_through_toml() {
     let cut = "[[fault]]\nkind = \"api-cut\"\nat = \"1m\"\nfrom_etcd = true\n";
-    let plan = control_plane_only_scenario(3, cut);
-    let keys = plan.faults[0].keys(&plan.spec);
+    let scenario = control_plane_only_scenario(3, cut);
+    let keys = scenario.faults[0].keys(&scenario.spec);
     let back =
         scenario::from_table("back", with_faults(&control_plane_only_scenario(3, ""), &[keys]), &Extensions::new())
             .expect("it reads");
@@ -278,8 +280,8 @@ fn fault_settings_round_trip_through_toml() {
 
 #[test]
 fn a_refutation_by_a_fault_without_a_target_replays() {
-    let plan = control_plane_only_scenario(3, "[objective.faults.1]\ncompletion = \"must-complete\"\n");
-    let proof = run_proof(&plan, &proof_request(1, &["quota-refused"], &["completion"]));
+    let scenario = control_plane_only_scenario(3, "[objective.faults.1]\ncompletion = \"must-complete\"\n");
+    let proof = run_proof(&scenario, &proof_request(1, &["quota-refused"], &["completion"]));
     assert_eq!(proof.verdict, Verdict::Refuted, "{}", proof.finding);
     let found = proof.counterexample.expect("a refutation has one");
     let again = parse("counterexample.toml", &found.scenario, &[]);
@@ -323,7 +325,7 @@ fn unfinished_upgrade_ranks_below_a_completed_one() {
 
 #[test]
 fn holm_correction_counts_all_pairs_of_variants() {
-    let found = run_comparison(
+    let comparison = run_comparison(
         &[
             ("one", control_plane_only_scenario(1, "")),
             ("three", control_plane_only_scenario(3, "")),
@@ -331,10 +333,13 @@ fn holm_correction_counts_all_pairs_of_variants() {
         ],
         8,
     );
-    assert_eq!((found.rows[0].name.as_str(), found.rows[1].refuted, found.rows[2].refuted), ("three", 8, 8));
-    // Two pairs differ on all eight seeds (p = 2 / 2^8), and the two losers do not differ (p = 1). Holm's correction
-    // multiplies by three.
-    assert!(found.pairs.iter().all(|pair| (pair.p - 6.0 / 256.0).abs() < 1e-12), "{:?}", found.pairs);
+    assert_eq!(
+        (comparison.rows[0].name.as_str(), comparison.rows[1].refuted, comparison.rows[2].refuted),
+        ("three", 8, 8)
+    );
+    // Two of the three pairs of scenarios differ on all eight seeds, so p = 2 / 2^8. Holm's correction multiplies that
+    // by three, the number of pairs.
+    assert!(comparison.pairs.iter().all(|pair| (pair.p - 6.0 / 256.0).abs() < 1e-12), "{:?}", comparison.pairs);
 }
 
 #[test]
@@ -377,8 +382,8 @@ fn variant_names_are_never_truncated_at_any_terminal_width() {
 
 #[test]
 fn a_rollout_that_makes_no_progress_can_be_explained() {
-    let plan = common::load("recreate", &["app.web.rollout.image=\"never-ready\""]);
-    let finished = run(&plan, 1, RunOptions { trace: true, ..RunOptions::default() }).expect("it runs");
+    let scenario = common::load("recreate", &["app.web.rollout.image=\"never-ready\""]);
+    let finished = run(&scenario, 1, RunOptions { trace: true, ..RunOptions::default() }).expect("it runs");
     let reason = finished.outcome.reasons.iter().find(|reason| reason.law == "rollout-progress").expect("it breaks");
     assert!(!rollproof::prove::explain::reason(&finished, reason).is_empty());
 }
@@ -403,26 +408,27 @@ fn scenarios_single_fault_objective_overrides_the_default() {
     assert_eq!(strict.counterexample.map(|found| found.law).as_deref(), Some("etcd-quorum"));
 }
 
-/// If no workload has a volume, `volume-stuck` has no target, and the proof's scope says so.
+/// If no workload has a volume, the fault `volume-stuck` cannot be injected. The proof must report that and be
+/// undecided.
 #[test]
 fn volume_stuck_fault_has_no_target_without_volumes() {
     let proof = run_proof(&control_plane_only_scenario(3, ""), &proof_request(1, &["volume-stuck"], &[]));
     assert_eq!((proof.verdict, proof.scope.without_target), (Verdict::Undecided, vec!["volume-stuck"]));
 }
 
-/// With a fault rate, each number of faults is weighted by its Poisson probability, and sampling continues even if one
-/// fault refutes the plan.
+/// Given a rate of faults, the proof weights the runs with 0, 1, ... faults by their Poisson probabilities. It keeps
+/// sampling even if a single fault already causes a violation.
 #[test]
 fn fault_counts_are_weighted_by_their_poisson_probability() {
-    let plan = control_plane_only_scenario(3, "");
+    let scenario = control_plane_only_scenario(3, "");
     let asked = |rate| ProveOptions {
         seeds: 1_000,
         bound: 0.01,
         faults_per_hour: rate,
         ..proof_request(1, &["etcd-member-stop"], &[])
     };
-    let rare = run_proof(&plan, &asked(Some(0.01))).weighed.expect("it was asked for");
-    let often = run_proof(&plan, &asked(Some(2.0))).weighed.expect("it was asked for");
+    let rare = run_proof(&scenario, &asked(Some(0.01))).weighed.expect("it was asked for");
+    let often = run_proof(&scenario, &asked(Some(2.0))).weighed.expect("it was asked for");
     let chances = |weighed: &rollproof::prove::weighing::FailureProbability| {
         weighed.parts.iter().map(|part| part.chance).chain([weighed.more]).sum::<f64>()
     };
@@ -430,19 +436,20 @@ fn fault_counts_are_weighted_by_their_poisson_probability() {
         assert!((chances(found) - 1.0).abs() < 1e-9 && found.parts.len() == 2, "{found:?}");
         assert!(found.fails[0] <= found.fails[1]);
         assert_eq!(found.parts[0].fails[0], 0.0, "without a fault it holds");
-        // A crash breaks quorum only while another control-plane node is down, which is part of the upgrade's duration.
+        // One etcd crash breaks quorum only while the upgrade has another control-plane node down, so only some of the
+        // runs with one fault fail.
         assert!(found.parts[1].fails[0] > 0.2 && found.parts[1].fails[1] < 0.8, "{found:?}");
     }
     assert!(often.fails[0] > 10.0 * rare.fails[0] && rare.fails[1] < 0.01, "{rare:?} {often:?}");
-    assert!(run_proof(&plan, &asked(None)).weighed.is_none());
+    assert!(run_proof(&scenario, &asked(None)).weighed.is_none());
 }
 
-fn prove_with_search_mode(plan: &Scenario, request: &ProveOptions, search_mode: SearchOptions) -> Proof {
-    prove_within(plan, request, search_mode, &mut exec_options(2)).unwrap_or_else(|failed| panic!("{failed}"))
+fn prove_with_search_mode(scenario: &Scenario, request: &ProveOptions, search_mode: SearchOptions) -> Proof {
+    prove_within(scenario, request, search_mode, &mut exec_options(2)).unwrap_or_else(|failed| panic!("{failed}"))
 }
 
-/// The results of the single-fault stage: refuting fault kinds, violated invariants, longest time at risk, most lost
-/// requests and lowest etcd failure tolerance.
+/// Summarizes a proof's runs with one fault: the fault kinds that caused violations, the violated invariants, the
+/// longest time in which requests could be lost, the most lost requests and the lowest etcd failure tolerance.
 fn single_fault_results(proof: &Proof) -> (Vec<&String>, Vec<&String>, u64, u64, Option<i64>) {
     let tally = &proof.stages[1].tally;
     let kinds = tally.by_kind.iter().filter(|(_, counts)| counts.refuted > 0).map(|(kind, _)| kind).collect();
@@ -457,10 +464,10 @@ fn stopping_runs_at_recovery_finds_the_same_failures_as_full_runs() {
                pdb = { max_unavailable = 1 }\ntraffic.users = { from = \"pool:clients\", rps = 20 }\n";
     let ask = proof_request(1, &["node-power-off", "pod-delete", "api-server-crash"], &[]);
     for strategy in ["kops-1.15", "kubeadm", "gke-surge"] {
-        let plan = control_plane_with_strategy(Some(strategy), 3, app);
-        let short = prove_with_search_mode(&plan, &ask, SearchOptions::default());
+        let scenario = control_plane_with_strategy(Some(strategy), 3, app);
+        let short = prove_with_search_mode(&scenario, &ask, SearchOptions::default());
         let whole = prove_with_search_mode(
-            &plan,
+            &scenario,
             &ask,
             SearchOptions { reach: InjectionCoverage::Every, ..SearchOptions::default() },
         );
@@ -477,11 +484,11 @@ fn stopping_runs_at_recovery_finds_the_same_failures_as_full_runs() {
 /// A deleted pod leaves stale conntrack entries on its clients' nodes, which lose requests minutes later.
 #[test]
 fn stale_conntrack_entries_keep_a_run_from_stopping_early() {
-    let plan = common::load("flaws/drained-without-controllers-repaired", &[]);
+    let scenario = common::load("flaws/drained-without-controllers-repaired", &[]);
     let ask = ProveOptions { bound: 0.2, ..proof_request(1, &["pod-delete"], &[]) };
-    let short = prove_with_search_mode(&plan, &ask, SearchOptions::default());
+    let short = prove_with_search_mode(&scenario, &ask, SearchOptions::default());
     let whole = prove_with_search_mode(
-        &plan,
+        &scenario,
         &ask,
         SearchOptions { reach: InjectionCoverage::Every, ..SearchOptions::default() },
     );
@@ -490,10 +497,10 @@ fn stale_conntrack_entries_keep_a_run_from_stopping_early() {
 
 #[test]
 fn run_stops_early_if_the_fault_cannot_affect_the_upgrade() {
-    // kOps replaces nodes and never reboots one.
-    let plan = control_plane_with_strategy(Some("kops-1.15"), 3, "[[node_pool]]\nname = \"workers\"\ncount = 3\n");
+    // kOps replaces nodes and never reboots one, so a fault that affects reboots cannot affect its upgrade.
+    let scenario = control_plane_with_strategy(Some("kops-1.15"), 3, "[[node_pool]]\nname = \"workers\"\ncount = 3\n");
     let stage = |kind| {
-        prove_with_search_mode(&plan, &proof_request(1, &[kind], &["completion"]), SearchOptions::default())
+        prove_with_search_mode(&scenario, &proof_request(1, &[kind], &["completion"]), SearchOptions::default())
             .stages
             .swap_remove(1)
     };
@@ -506,31 +513,33 @@ fn run_stops_early_if_the_fault_cannot_affect_the_upgrade() {
 fn a_run_continues_after_a_kube_proxy_restart_only_if_clients_use_its_node() {
     let events = |clients: &str, kind: &str| {
         let from = format!("app.web.traffic.new.from=\"{clients}\"");
-        let plan = common::load("book-ch18", &[&from]);
-        run_proof(&plan, &ProveOptions { seeds: 1, ..proof_request(1, &[kind], &["completion"]) }).stages[1]
+        let scenario = common::load("book-ch18", &[&from]);
+        run_proof(&scenario, &ProveOptions { seeds: 1, ..proof_request(1, &[kind], &["completion"]) }).stages[1]
             .tally
             .events
     };
-    // kOps never reboots a node, so `reboot-never-returns` runs end at the injection and serve as the reference.
-    let is_spared =
+    // kOps never reboots a node, so a run with the fault `reboot-never-returns` stops as soon as it is injected. A
+    // `kube-proxy-restart` run stopped early too if it took about as few events.
+    let stops_early =
         |clients| events(clients, "kube-proxy-restart") * 99 < events(clients, "reboot-never-returns") * 100;
-    assert!(is_spared("pool:clients") && !is_spared("pool:workers"));
+    assert!(stops_early("pool:clients") && !stops_early("pool:workers"));
 }
 
 #[test]
 fn fail_fast_stops_at_the_first_refuting_batch_and_verifies() {
-    let (plan, ask) = (
+    let (scenario, ask) = (
         control_plane_only_scenario(3, ""),
         ProveOptions { seeds: 400, bound: 0.02, ..proof_request(1, &["core"], &["etcd-quorum"]) },
     );
-    let first = prove_with_search_mode(&plan, &ask, SearchOptions { fail_fast: true, ..SearchOptions::default() });
-    let all = run_proof(&plan, &ask);
-    assert_eq!((first.verdict, all.verdict), (Verdict::Refuted, Verdict::Refuted));
-    assert!(first.stages[1].tally.runs < all.stages[1].tally.runs);
-    // Fail-fast injects faults before it has run most of the fault-free seeds.
-    assert!(first.stages[0].tally.runs < 64 && first.stages[0].tally.runs < all.stages[0].tally.runs);
-    assert!(first.counterexample.as_ref().is_some_and(|found| found.shrunk.is_empty()), "as it was found");
-    let kept = certificate(&plan, &ask, &first);
+    let fail_fast =
+        prove_with_search_mode(&scenario, &ask, SearchOptions { fail_fast: true, ..SearchOptions::default() });
+    let exhaustive = run_proof(&scenario, &ask);
+    assert_eq!((fail_fast.verdict, exhaustive.verdict), (Verdict::Refuted, Verdict::Refuted));
+    assert!(fail_fast.stages[1].tally.runs < exhaustive.stages[1].tally.runs);
+    // With fail-fast, the proof finds a failing fault before it has run most of the seeds without faults (stage 0).
+    assert!(fail_fast.stages[0].tally.runs < 64 && fail_fast.stages[0].tally.runs < exhaustive.stages[0].tally.runs);
+    assert!(fail_fast.counterexample.as_ref().is_some_and(|found| found.shrunk.is_empty()), "as it was found");
+    let kept = certificate(&scenario, &ask, &fail_fast);
     let (again, asked) = kept.question().expect("it is ours");
     assert_eq!(kept.disagreement(&prove_with_search_mode(&again, &asked, kept.manner())), None);
 }
@@ -554,7 +563,7 @@ fn fail_fast_tries_the_worst_fault_kinds_first_and_skips_none() {
 
 #[test]
 fn counterexample_stays_unminimized_if_time_runs_out() {
-    let (plan, ask) = (
+    let (scenario, ask) = (
         control_plane_only_scenario(3, "[[node_pool]]\nname = \"w\"\ncount = 1\n"),
         proof_request(1, &["core"], &["etcd-quorum"]),
     );
@@ -562,24 +571,25 @@ fn counterexample_stays_unminimized_if_time_runs_out() {
     let progress = |what: &str, _, _| _ = stop.fetch_or(what.contains("minimizing"), Ordering::Relaxed);
     let over = || stop.load(Ordering::Relaxed);
     let late =
-        prove(&plan, &ask, &mut ExecOptions { progress: &progress, stop: &stop, over: &over, ..exec_options(2) });
+        prove(&scenario, &ask, &mut ExecOptions { progress: &progress, stop: &stop, over: &over, ..exec_options(2) });
     let shrunk = |proof: Proof| proof.counterexample.expect("it is refuted").shrunk;
-    assert!(shrunk(late.expect("it answers")).is_empty() && !shrunk(run_proof(&plan, &ask)).is_empty());
+    assert!(shrunk(late.expect("it answers")).is_empty() && !shrunk(run_proof(&scenario, &ask)).is_empty());
 }
 
 #[test]
 fn minimization_removes_many_workloads_in_few_tries() {
     let apps: String =
         (0..60).map(|app| format!("[app.a{app}]\nreplicas = 1\ncpu = \"1m\"\nmemory = \"1Mi\"\n")).collect();
-    let plan =
+    let scenario =
         control_plane_only_scenario(3, &format!("[[node_pool]]\nname = \"w\"\ncount = 1\nupgrade = false\n{apps}"));
-    let found = run_proof(&plan, &proof_request(1, &["etcd-member-stop"], &["etcd-quorum"]))
+    let found = run_proof(&scenario, &proof_request(1, &["etcd-member-stop"], &["etcd-quorum"]))
         .counterexample
         .expect("it is refuted");
     assert!(found.shrunk[0] == "removed 60 of 60 workloads" && found.tries < 60, "{:?} {}", found.shrunk, found.tries);
 }
 
-/// With more than 400,000 injection points, a run stops as soon as no workload is degraded by the fault any more.
+/// If a proof has more than 400,000 possible fault injections, it stops each run once all workloads have recovered from
+/// the fault. The runs that it completes as a check must agree.
 #[test]
 fn shortened_runs_of_a_large_proof_agree_with_the_full_run_sample() {
     let app = |app| {
@@ -588,12 +598,13 @@ fn shortened_runs_of_a_large_proof_agree_with_the_full_run_sample() {
              readiness = {{ period = \"2s\" }}\npdb = {{ max_unavailable = 1 }}\n"
         )
     };
-    let plan = control_plane_with_strategy(
+    let scenario = control_plane_with_strategy(
         Some("eks-managed"),
         3,
         &("[[node_pool]]\nname = \"w\"\ncount = 8\n".to_owned() + &(0..48).map(app).collect::<String>()),
     );
-    let proof = run_proof(&plan, &ProveOptions { bound: 0.5, ..proof_request(1, &["pod-delete", "pod-crash"], &[]) });
+    let proof =
+        run_proof(&scenario, &ProveOptions { bound: 0.5, ..proof_request(1, &["pod-delete", "pod-crash"], &[]) });
     let (stage, found) = (&proof.stages[1], ShortcutChecks::of(&proof.batches));
     assert!(
         stage.placements_before > Some(MAX_EXHAUSTIVE_INJECTIONS) && stage.tally.runs < 2_000,
@@ -608,11 +619,11 @@ fn shortened_runs_of_a_large_proof_agree_with_the_full_run_sample() {
 #[test]
 fn passing_proof_names_a_scenario_fault_that_was_never_injected() {
     let next = |at: &str| {
-        let plan = control_plane_only_scenario(
+        let scenario = control_plane_only_scenario(
             3,
             &format!("[[fault]]\nkind = \"scheduler-crash\"\ntarget = \"master-1\"\nat = \"{at}\"\n"),
         );
-        let proof = run_proof(&plan, &proof_request(0, &[], &[]));
+        let proof = run_proof(&scenario, &proof_request(0, &[], &[]));
         assert_eq!(proof.verdict, Verdict::Holds);
         proof.next.concat()
     };

@@ -96,7 +96,6 @@ fn journal_line_checksum(text: &str) -> String {
     format!("{:08x}", text.bytes().fold(0x811c_9dc5_u32, |h, b| (h ^ u32::from(b)).wrapping_mul(0x0100_0193)))
 }
 
-/// The only result folder under the directory `output`.
 fn result_folder(folder: &Path, output: &str) -> PathBuf {
     first_subdirectory(&folder.join(output).join("masters"))
 }

@@ -32,9 +32,9 @@ lasting = "{downtime}"
     parse("crashing", &text, &[])
 }
 
-fn estimate_quorum_loss(plan: &Scenario, effort: u64, replicates: u64, jobs: usize) -> RareProbability {
+fn estimate_quorum_loss(scenario: &Scenario, effort: u64, replicates: u64, jobs: usize) -> RareProbability {
     let ask = RareEventOptions { distance: RareEvent::EtcdQuorum, effort, replicates, confidence: 0.999, bound: None };
-    rare(plan, &ask, &mut exec_options(jobs)).unwrap_or_else(|failed| panic!("{failed}"))
+    rare(scenario, &ask, &mut exec_options(jobs)).unwrap_or_else(|failed| panic!("{failed}"))
 }
 
 /// Without repair, each of seven members is independently down at the end with probability 1 - exp(-1/50). The fourth
@@ -50,7 +50,8 @@ fn rare_quorum_loss_estimate_matches_the_exact_probability() {
     assert!(found.probability > known / 3.0 && found.probability < known * 3.0, "{known:e}: {found:?}");
 }
 
-/// With more than one fault per run, the estimate comes from splitting, which has one level for each lost member.
+/// When a run has several faults on average, the estimate uses importance splitting, with one level for each etcd
+/// member that is down.
 #[test]
 fn quorum_loss_from_frequent_faults_is_estimated_by_multilevel_splitting() {
     let found = estimate_quorum_loss(&etcd_crash_scenario(7, "6h", "never"), 40, 20, 2);
@@ -70,8 +71,8 @@ fn an_event_that_never_occurs_gets_an_upper_bound_that_survives_json() {
 
 #[test]
 fn the_estimate_does_not_depend_on_the_number_of_threads() {
-    let plan = etcd_crash_scenario(3, "20h", "10m");
-    let [one, three] = [1, 3].map(|jobs| estimate_quorum_loss(&plan, 40, 7, jobs));
+    let scenario = etcd_crash_scenario(3, "20h", "10m");
+    let [one, three] = [1, 3].map(|jobs| estimate_quorum_loss(&scenario, 40, 7, jobs));
     assert_eq!(one, three);
     assert!(one.probability > 0.0, "{one:?}");
 }
@@ -83,7 +84,8 @@ fn recurring_fault_fires_at_its_rate_and_recovers_in_between() {
     text = text.replace("target = \"each\"", "target = \"master-1\"");
     let plan = parse("crashing", &text, &[]);
     let breaks: u64 = (1..=200).map(|seed| run(&plan, seed).etcd.expect("it is shown").quorum_breaks).sum();
-    // This renewal process has an expected count of 1,091 over 200 hours, with a standard deviation of about 30.
+    // Quorum losses form a renewal process. Over 200 one-hour runs, 1,091 are expected, with a standard deviation of
+    // about 30.
     assert!(breaks.abs_diff(1_091) < 130, "{breaks}");
 }
 
@@ -109,14 +111,15 @@ fn fault_keys_every_and_at_are_mutually_exclusive() {
 fn rare_exit_code_says_whether_the_probability_is_below_the_bound() {
     let dir = TestDir::new();
     let scenario_file = dir.write("crashing.toml", scenario::resolved(&etcd_crash_scenario(1, "1h", "1m")));
-    let with = |more: &[&str]| {
+    let run_with = |more: &[&str]| {
         output_of(rollproof(&["rare", "--effort", "50", "--replicates", "8"]).arg(&scenario_file).args(more))
     };
-    // The exact probability is 1 - exp(-1) = 0.63.
+    // The probability of losing quorum is exactly 1 - exp(-1) = 0.63. Without `--bound`, the command exits 0
+    // regardless.
     with(&[]).assert_code(0);
-    with(&["--bound", "0.99"]).assert_code(0);
-    with(&["--bound", "0.1"]).assert_code(1);
-    with(&["--of", "ready:web"]).assert_code(2);
+    run_with(&["--bound", "0.99"]).assert_code(0);
+    run_with(&["--bound", "0.1"]).assert_code(1);
+    run_with(&["--of", "ready:web"]).assert_code(2);
     run_in(repository_root(), &["rare", "scenarios/book-ch18.toml"])
         .assert_code(2)
         .assert_has("no fault in this scenario sets `every`");
@@ -141,7 +144,8 @@ fn identical_recurring_faults_fire_independently() {
 #[test]
 fn quorum_loss_estimate_is_rejected_for_a_managed_control_plane() {
     let text = scenario::resolved(&etcd_crash_scenario(3, "20h", "10m")).to_owned();
-    let plan = scenario::parse("hidden", &text, &[], Some("gke-surge")).unwrap_or_else(|refused| panic!("{refused}"));
-    let refused = RareEvent::named("etcd-quorum", &plan).expect_err("hidden");
+    let scenario =
+        scenario::parse("hidden", &text, &[], Some("gke-surge")).unwrap_or_else(|refused| panic!("{refused}"));
+    let refused = RareEvent::named("etcd-quorum", &scenario).expect_err("hidden");
     assert!(refused.to_string().contains("etcd is not observable"), "{refused}");
 }

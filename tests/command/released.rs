@@ -14,9 +14,9 @@ fn certificate_of_an_older_model_is_verified_by_repeating_the_proof() {
     let home = TestDir::new();
     let file = fixture_path("certificate.json");
     home.run_args(&["verify", &file.to_string_lossy()]).assert_code(0).assert_has("created with model version 1,");
-    // A verdict that differs from the current model's is reported.
-    let other = std::fs::read_to_string(&file).expect("it is there").replace("\"holds\"", "\"refuted\"");
-    home.write("other.json", other);
+    // Change the certificate's verdict, so that `verify` must report that simulating again gives another one.
+    let altered = std::fs::read_to_string(&file).expect("it is there").replace("\"holds\"", "\"refuted\"");
+    home.write("other.json", altered);
     home.run("verify other.json")
         .assert_code(1)
         .assert_says("the certificate's verdict is `refuted`, but model version ");

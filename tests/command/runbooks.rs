@@ -21,7 +21,7 @@ fn without_lines_containing(text: &str, needle: &str) -> String {
     text.lines().filter(|line| !line.contains(needle)).flat_map(|line| [line, "\n"]).collect()
 }
 
-/// The location of the last line of `r.sh` that contains `needle`.
+/// Returns `r.sh:LINE` for the last line of `runbook` that contains `needle`. The tests save every runbook as `r.sh`.
 fn file_and_line_of(runbook: &str, needle: &str) -> String {
     let lines: Vec<&str> = runbook.lines().collect();
     format!("r.sh:{}", lines.iter().rposition(|line| line.contains(needle)).expect("the line exists") + 1)

@@ -9,7 +9,7 @@ use serde_json::{Value as Json, json};
 use crate::common::{TestDir, parse};
 use crate::harness::{CommandOutput, output_of};
 
-/// A scenario that holds: two replicas on two nodes, with a PodDisruptionBudget.
+/// A scenario whose upgrade violates no invariant: two replicas on two nodes, with a PodDisruptionBudget.
 const PASSING_SCENARIO_TOML: &str = r#"
 schema = 1
 name = "plan"
@@ -36,7 +36,8 @@ const QUICK_MULTI_SEED_COMMANDS: [&[&str]; 3] = [
     &["compare", "--vary", "app.web.replicas=2,3", "--seeds", "1"],
 ];
 
-/// A Deployment with a preStop sleep and a Service; `extra` holds further fields of its container.
+/// Returns the manifests of a Deployment with a preStop sleep, and of its Service. `extra` is YAML to add to the
+/// container.
 fn workload_manifests(name: &str, extra: &str) -> String {
     format!(
         "---
@@ -71,7 +72,6 @@ fn pdb_manifest(name: &str) -> String {
     )
 }
 
-/// A temporary directory with one input file.
 struct InputDir {
     dir: TestDir,
     file: &'static str,
@@ -88,12 +88,10 @@ impl InputDir {
         InputDir { dir: TestDir::with_files(&[(file, text)]), file }
     }
 
-    /// Runs `command` on the input file, with more `options`.
     fn run(&self, command: &[&str], options: &[&str]) -> CommandOutput {
         self.dir.run_args(&[&command[..1], &[self.file], &command[1..], options].concat())
     }
 
-    /// A file of the only result in the directory `output_dir`.
     fn result_file_path(&self, output_dir: &str, file: &str) -> PathBuf {
         let results = self.dir.join(output_dir).join("plan").read_dir().expect("a result was written");
         results.flatten().map(|entry| entry.path().join(file)).find(|path| path.exists()).expect("the file exists")
@@ -132,9 +130,9 @@ fn unsimulated_input_is_accepted_by_flag_variable_or_key_but_not_by_a_wrong_id()
 
 #[test]
 fn simulation_gaps_survive_the_resolved_scenario_and_apply_in_the_library() {
-    let plan = parse("plan", &format!("{PASSING_SCENARIO_TOML}{UNSIMULATED_INPUT_TOML}"), &[]);
-    assert_eq!(plan.run(1).expect("it runs").verdict, Verdict::Undecided);
-    let accepted = plan.accepting(&["unrendered".to_owned()]).expect("a known id");
+    let scenario = parse("plan", &format!("{PASSING_SCENARIO_TOML}{UNSIMULATED_INPUT_TOML}"), &[]);
+    assert_eq!(scenario.run(1).expect("it runs").verdict, Verdict::Undecided);
+    let accepted = scenario.accepting(&["unrendered".to_owned()]).expect("a known id");
     assert_eq!(accepted.run(1).expect("it runs").verdict, Verdict::Holds);
     let again = parse("plan", scenario::resolved(&accepted), &[]);
     assert_eq!(again.gaps, accepted.gaps);
@@ -184,7 +182,8 @@ fn certificates_and_shards_record_unsimulated_input_and_its_acceptance() {
 
 #[test]
 fn an_assumption_that_would_flip_the_verdict_names_its_workload_and_option() {
-    // The workload named `bare` has no PodDisruptionBudget, so drains do not wait for its replacement pods to start.
+    // Of these two Deployments, only `safe` has a PodDisruptionBudget, so drains do not wait for the replacement pods
+    // of `bare`.
     let input = InputDir::new(
         "app.yaml",
         &[workload_manifests("bare", ""), workload_manifests("safe", ""), pdb_manifest("safe")].concat(),
@@ -211,9 +210,10 @@ fn strict_fails_on_an_assumption_until_its_value_is_set() {
     let ran = input.run(&["run"], &["--no-out", "--strict"]).assert_code(3);
     let assumed = "ASSUMED Clients of workload `web` open a new connection for each request";
     ran.assert_says(assumed).assert_says("assumed: strategy eks-managed");
-    // Setting a key explicitly ends its assumption, even if the value equals the assumed one.
-    let known = ["--set", "app.web.traffic.users.connections=new", "--strategy", "eks-managed"];
-    let ran = input.run(&["run", "--no-out", "--strict", "-o", "json"], &known).assert_code(0);
+    // A value that is set on the command line no longer counts as assumed, even if it equals the value that the import
+    // assumed.
+    let explicit_values = ["--set", "app.web.traffic.users.connections=new", "--strategy", "eks-managed"];
+    let ran = input.run(&["run", "--no-out", "--strict", "-o", "json"], &explicit_values).assert_code(0);
     assert!(assumptions(&ran, "keep-alive").is_empty() && assumptions(&ran, "strategy").is_empty(), "{}", ran.text());
 }
 
@@ -224,7 +224,7 @@ fn an_imported_value_is_no_longer_listed_as_assumed_once_it_is_edited() {
     let resolved = |text: &str| scenario::resolved(&parse("plan", text, &[])).to_owned();
     assert!(resolved(&imported).contains("\nsigterm = "));
     assert!(!resolved(&edited).contains("\nsigterm = "));
-    // Writing out the defaults in a resolved scenario does not count as confirming the assumed values.
+    // Printing a scenario with all its defaults, even twice, must not remove an entry from its list of assumed values.
     assert!(resolved(&resolved(&edited)).contains("\nkeep-alive = "));
 }
 

@@ -20,7 +20,6 @@ const COMPARE_COMMAND: &str = "compare plan.toml --set cluster.control_plane.zon
                        cluster.control_plane.replicas=3,5 --seeds 70";
 const PROVE_COMMAND: &str = "prove plan.toml --laws etcd-quorum --faults 0 --bound 0.1 --seeds 50";
 
-/// A temporary directory that contains `plan.toml`.
 fn temp_workspace() -> TestDir {
     TestDir::with_files(&[("plan.toml", UNNAMED_SCENARIO_TOML)])
 }
@@ -36,15 +35,15 @@ fn expect_success(working_dir: &TestDir, command_line: &str) -> String {
     working_dir.run(command_line).assert_code(0).stderr
 }
 
-/// The output folder of the shard with this number.
+/// Returns the directory under `out` that the process with `--shard NUMBER/N` wrote.
 fn shard_folder(home: &TestDir, out: &str, number: u32) -> PathBuf {
     let inside = std::fs::read_dir(home.join(out).join("plan")).expect("it is there").flatten();
     let named = |path: &PathBuf| path.to_string_lossy().contains(&format!("-part-{number}-of-"));
     inside.map(|entry| entry.path()).find(named).expect("the part is there")
 }
 
-/// Asserts that three merged shards equal an unsharded run. The second shard is created with the command that `merge`
-/// suggests when it is missing.
+/// Splits a command over three processes with `--shard`, and asserts that `rollproof merge` gives the same output as
+/// one process. Shard 2 is run with the command that `merge` suggests while it is missing.
 fn assert_merge_equals_unsharded(command_line: &str) {
     let home = &temp_workspace();
     for number in [1, 3] {
@@ -54,7 +53,7 @@ fn assert_merge_equals_unsharded(command_line: &str) {
     assert!(said.contains("missing shards (of 3 in total): 2"), "{said}");
     let (_, command) = said.split_once("`rollproof ").expect("it says how to make it");
     expect_success(home, &command.replace("\\\n", "").replace('`', ""));
-    // `merge` must need only the shards, not the scenario file.
+    // Hide the scenario file: `rollproof merge` must need only the output of the `--shard` runs.
     std::fs::rename(home.join("plan.toml"), home.join("gone")).expect("it can be moved");
     let joined = home.run("merge parts --out joined");
     std::fs::rename(home.join("gone"), home.join("plan.toml")).expect("it can be moved");
@@ -87,7 +86,8 @@ fn killed_shard_counts_as_missing_and_resumes() {
     expect_success(home, &words);
     let folder = shard_folder(home, "parts", 1);
     let whole = read_tree(&folder);
-    // Imitate a killed process: no `part.json`, and a journal that ends in the middle of a line.
+    // Imitate a process that was killed: it has not written its result (`part.json`), and its progress file ends in the
+    // middle of a line.
     std::fs::remove_file(folder.join("part.json")).expect("it is there");
     let state = folder.join("state.jsonl");
     std::fs::write(&state, &whole[Path::new("state.jsonl")][..5000]).expect("it can be cut");

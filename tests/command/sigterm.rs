@@ -17,8 +17,8 @@ fn assumed_sigterm_behaviour(pod: &str) -> OnSigterm {
     );
     let files = InputFiles::of_text("web.yaml", &text).unwrap_or_else(|error| panic!("{error}\n{text}"));
     let imported = import(&files, &Options::default()).expect("it is imported");
-    let plan = parse("web", &imported.scenario, &[]);
-    plan.spec.apps.iter().next().expect("one workload").on_sigterm
+    let scenario = parse("web", &imported.scenario, &[]);
+    scenario.spec.apps.iter().next().expect("one workload").on_sigterm
 }
 
 #[test]
@@ -70,8 +70,8 @@ fn upgrade_scenario(workload_toml: &str) -> Scenario {
     parse("upgrade", &text, &[])
 }
 
-fn time_at_risk(plan: &Scenario, seed: u64) -> f64 {
-    common::run(plan, seed).requests.by_app["web"].exposed_s
+fn time_at_risk(scenario: &Scenario, seed: u64) -> f64 {
+    common::run(scenario, seed).requests.by_app["web"].exposed_s
 }
 
 #[test]

@@ -17,7 +17,7 @@ use rollproof::world::store::NodeReady;
 const OLD_VERSION: Version = Version::new(1, 14, 10);
 const NEW_VERSION: Version = Version::new(1, 15, 7);
 
-/// The upgrade phases of a control-plane node and of a worker, with their durations in seconds.
+/// The upgrade phases of a control-plane node, with their durations in seconds.
 const CONTROL_PLANE_PHASE_DURATIONS_SECS: [(&str, f64); 6] =
     [("cordoned", 1.0), ("draining", 8.0), ("transition", 46.0), ("booting", 118.0), ("joining", 64.0), ("gate", 34.0)];
 const WORKER_PHASE_DURATIONS_SECS: [(&str, f64); 7] = [
@@ -56,7 +56,6 @@ fn small_cluster_steps() -> Vec<Step> {
     labels.iter().enumerate().flat_map(unit).collect()
 }
 
-/// The outcome of an upgrade that completes without losing requests.
 pub(crate) fn passing_outcome() -> Outcome {
     let sent = 1_204_331;
     let mut outcome = super::empty_outcome();
@@ -83,7 +82,7 @@ pub(crate) fn passing_outcome() -> Outcome {
     outcome
 }
 
-/// The outcome of the same upgrade without a preStop hook, which loses requests.
+/// The outcome of an upgrade that loses 41 requests because its workload has no preStop hook.
 pub(crate) fn refuted_outcome() -> Outcome {
     let mut outcome = passing_outcome();
     let by_cause = BTreeMap::from([("refused".to_owned(), 38), ("reset".to_owned(), 3)]);
@@ -116,7 +115,6 @@ pub(crate) fn refuted_outcome() -> Outcome {
     outcome
 }
 
-/// Builds a synthetic trace.
 struct TraceBuilder {
     trace: Trace,
 }

@@ -1,4 +1,5 @@
-//! Checks that verdicts blame an upgrade plan only for harm that it causes, and that advice works when applied.
+//! Tests that a verdict fails an upgrade only for harm that the upgrade itself causes, and that the changes which
+//! `advise` suggests fix it.
 
 use std::sync::Arc;
 
@@ -27,10 +28,10 @@ fn parse_with_overrides(text: &str, overrides: &[&str]) -> Scenario {
     parse("shop.toml", text, overrides)
 }
 
-fn run_advise(plan: &Scenario, keep: &[&str]) -> Advice {
+fn run_advise(scenario: &Scenario, keep: &[&str]) -> Advice {
     let mut question = AdviseOptions::default();
     (question.seeds, question.keep) = (20, keep.iter().map(|path| (*path).to_owned()).collect());
-    advise(plan, &question, &mut exec_options(2)).expect("it ends")
+    advise(scenario, &question, &mut exec_options(2)).expect("it ends")
 }
 
 #[test]
@@ -39,11 +40,11 @@ fn idle_cluster_loses_no_requests() {
     for shipped in shipped::ALL {
         let sets = ["limits.horizon=\"8m\"".to_owned()];
         let Ok(mut plan) = scenario::parse("rest.toml", shipped.text, &sets, Some("none")) else { continue };
-        // Restore the original scenario's choice of a managed or self-hosted control plane, which depends on its
-        // strategy.
-        let own = parse("own.toml", shipped.text, &[]);
-        Arc::make_mut(&mut plan.spec).control_plane.managed = own.spec.control_plane.managed;
-        // Skip scenarios with a rolling restart, since they are not idle.
+        // The default for a managed control plane depends on the strategy, which this test replaced. Take that setting
+        // from the unchanged scenario.
+        let original = parse("own.toml", shipped.text, &[]);
+        Arc::make_mut(&mut plan.spec).control_plane.managed = original.spec.control_plane.managed;
+        // Skip scenarios in which a workload has a rolling restart, because such a cluster is not idle.
         if plan.spec.apps.iter().any(|app| app.restart_at.is_some()) {
             continue;
         }
@@ -119,9 +120,9 @@ fn single_fault_request(kinds: &[&str]) -> ProveOptions {
 
 #[test]
 fn harm_that_a_fault_causes_without_an_upgrade_does_not_refute() {
-    let plan = lossless_scenario("none", "[limits]\nhorizon = \"20m\"\n");
-    let proof =
-        prove(&plan, &single_fault_request(&["node-power-off", "pod-delete"]), &mut exec_options(2)).expect("it ends");
+    let scenario = lossless_scenario("none", "[limits]\nhorizon = \"20m\"\n");
+    let proof = prove(&scenario, &single_fault_request(&["node-power-off", "pod-delete"]), &mut exec_options(2))
+        .expect("it ends");
     assert_eq!(proof.verdict, Verdict::Holds, "{}", proof.finding);
     let day = proof.quiet_day.iter().find(|day| day.faults == "node-power-off").expect("it costs something");
     assert!((30.0..240.0).contains(&day.exposed_s) && !day.lasts, "{day:?}");
@@ -129,7 +130,8 @@ fn harm_that_a_fault_causes_without_an_upgrade_does_not_refute() {
 
 #[test]
 fn fault_that_does_more_harm_during_an_upgrade_refutes_and_stays_in_the_counterexample() {
-    // With only two workers, losing one while the other is drained takes down the last pod.
+    // Shrink the cluster to two workers, so that losing one while the other is drained takes down the workload's last
+    // pod.
     let plan = parse_with_overrides(
         &scenario::document(&lossless_scenario("kops", "")).replace("count = 4", "count = 2"),
         &[],
@@ -160,7 +162,8 @@ fn applied_advice_passes_and_every_change_is_needed() {
         for seed in 1..=20 {
             assert_eq!(run(&applied, seed).verdict, Verdict::Holds, "{strategy}, seed {seed}");
         }
-        // Skip the PodDisruptionBudget, which is advised as standard practice even if these seeds pass without it.
+        // Every advised change must be necessary, except the PodDisruptionBudget, which is advised as standard
+        // practice.
         for change in advice.changes.iter().filter(|change| change.path != "app.web.pdb") {
             assert!(change.without.failing > 0, "{strategy}: {} is needed", change.path);
         }
@@ -169,11 +172,11 @@ fn applied_advice_passes_and_every_change_is_needed() {
 
 #[test]
 fn a_cluster_that_is_never_healthy_gets_no_advice_and_no_verdict() {
-    let plan = parse_with_overrides(
+    let scenario = parse_with_overrides(
         &scenario::document(&lossless_scenario("kops", "")),
         &["app.web.cpu=1900", "app.web.replicas=9"],
     );
-    let failed = advise(&plan, &AdviseOptions::default(), &mut exec_options(2)).expect_err("its pods find no room");
+    let failed = advise(&scenario, &AdviseOptions::default(), &mut exec_options(2)).expect_err("its pods find no room");
     assert!(failed.to_string().contains("never became healthy"), "{failed}");
 }
 
@@ -195,12 +198,13 @@ fn advice_does_not_change_kept_keys() {
     assert!(!bound.holds() && !bound.remains.is_empty());
 }
 
-/// Source: kubernetes `attach_detach_controller.go`, Multi-Attach error.
+/// A ReadWriteOnce volume attaches to only one node at a time. Source: kubernetes `attach_detach_controller.go`,
+/// Multi-Attach error.
 #[test]
 fn two_pods_with_one_volume_on_two_nodes_are_never_healthy() {
-    let plan = lossless_scenario("kops", "[app.ci]\nreplicas = 2\nspread = \"one-per-host\"\nvolume = {}\n");
-    let plan = parse_with_overrides(&scenario::document(&plan), &["node_pool.workers.zones=1"]);
-    let ran = rollproof::sim::run(&plan, 1, rollproof::sim::RunOptions::default());
+    let scenario = lossless_scenario("kops", "[app.ci]\nreplicas = 2\nspread = \"one-per-host\"\nvolume = {}\n");
+    let scenario = parse_with_overrides(&scenario::document(&scenario), &["node_pool.workers.zones=1"]);
+    let ran = rollproof::sim::run(&scenario, 1, rollproof::sim::RunOptions::default());
     let error = ran.map(|_| "it runs").expect_err("the second pod waits for ever").to_string();
     assert!(error.contains("one ReadWriteOnce volume, which is attached to another node"), "{error}");
 }
@@ -238,12 +242,12 @@ fn pod_that_became_ready_just_before_a_node_partition_is_ready_after_it() {
 
 #[test]
 fn advise_suggests_a_key_for_an_unknown_path_in_the_keep_option() {
-    let plan = lossless_scenario("eks-managed", "");
+    let scenario = lossless_scenario("eks-managed", "");
     let mut question = AdviseOptions::default();
     question.keep = ["app.web.replcas", "strategy", "app.web", "app.web.load_balancer.external_traffic_policy", "app"]
         .map(str::to_owned)
         .to_vec();
-    let unknown = question.unknown(&plan);
+    let unknown = question.unknown(&scenario);
     assert_eq!(unknown.len(), 1, "{unknown:?}");
     assert!(unknown[0].contains("did you mean `app.web.replicas`?"), "{unknown:?}");
 }

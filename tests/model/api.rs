@@ -32,13 +32,14 @@ fn built_scenario_round_trips_through_toml() {
     let read = Scenario::from_toml(&document(&built)).expect("what was built reads back");
     assert_eq!(built.hash, read.hash);
     assert_eq!(built.faults.len(), 1);
-    // The built and the reparsed scenario have differently formatted TOML, so ignore the source locations in findings.
-    let [one, other] = [built, read].map(|scenario| {
+    // Run both scenarios. Their TOML is formatted differently, so remove the line numbers from their findings before
+    // comparing.
+    let [built_outcome, read_outcome] = [built, read].map(|scenario| {
         let mut outcome = scenario.run(3).expect("it runs");
         outcome.findings.iter_mut().for_each(|finding| finding.location = None);
         outcome
     });
-    assert_eq!(one, other);
+    assert_eq!(built_outcome, read_outcome);
 }
 
 #[test]
@@ -56,7 +57,7 @@ fn builder_rejects_an_invalid_name_without_panicking() {
 
 #[test]
 fn invalid_prove_and_compare_arguments_are_errors() {
-    let plan = base_builder().build().expect("it is valid");
+    let scenario = base_builder().build().expect("it is valid");
     let (kinds, laws) = (ask::kinds(&[]).expect("none"), None);
     let asked = ProveOptions {
         faults: 0,
@@ -68,8 +69,8 @@ fn invalid_prove_and_compare_arguments_are_errors() {
         statics: false,
         faults_per_hour: None,
     };
-    assert!(matches!(plan.prove(&asked), Err(SearchError::Mistaken(_))));
-    assert!(matches!(plan.compare(&[], 1, 0.95), Err(SearchError::Mistaken(_))));
+    assert!(matches!(scenario.prove(&asked), Err(SearchError::Mistaken(_))));
+    assert!(matches!(scenario.compare(&[], 1, 0.95), Err(SearchError::Mistaken(_))));
 }
 
 fn two_ready_pods_invariant() -> Invariant {
@@ -90,7 +91,6 @@ fn custom_invariant_refutes_at_the_same_time_with_or_without_a_trace() {
     assert!(untold.is_empty() && told.iter().any(|line| line.contains("drain of")), "{told:#?}");
 }
 
-/// A scenario that meets its objectives.
 fn passing_scenario() -> Scenario {
     let ready = "app.web.readiness={period='2s',failure_threshold=2}";
     base_builder().set("app.web.pre_stop='10s'").set(ready).build().expect("it is valid")
@@ -160,25 +160,25 @@ static NETWORK_DISCONNECT_FAULT: FaultEntry = FaultEntry {
 
 #[test]
 fn custom_strategy_runs_and_must_be_supplied_to_reparse_the_scenario() {
-    let plan = base_builder().own_strategy(&NO_OP_STRATEGY).build().expect("it is valid");
-    let outcome = plan.run(1).expect("it runs");
+    let scenario = base_builder().own_strategy(&NO_OP_STRATEGY).build().expect("it is valid");
+    let outcome = scenario.run(1).expect("it runs");
     assert_eq!((outcome.verdict, outcome.strategy.as_str()), (Verdict::Holds, "hands-off"));
     assert!((outcome.upgrade.seconds - 300.0).abs() < 1e-9, "without a `start` time counts from 0");
-    let text = document(&plan);
+    let text = document(&scenario);
     let refused = Scenario::from_toml(&text).expect_err("nobody else knows it");
     assert!(refused.to_string().contains("unknown strategy `hands-off`"), "{refused}");
-    let again = Scenario::from_toml_with(&text, &plan.own).expect("with it the file reads");
+    let again = Scenario::from_toml_with(&text, &scenario.own).expect("with it the file reads");
     assert_eq!(again.run(1).expect("it runs"), outcome);
 }
 
 #[test]
 fn custom_fault_is_enumerated_and_recorded_in_the_certificate() {
-    let plan = base_builder()
+    let scenario = base_builder()
         .own_fault(&NETWORK_DISCONNECT_FAULT)
         .law(two_ready_pods_invariant())
         .own_strategy(&NO_OP_STRATEGY);
-    let plan = plan.set("objective.faults.1={max_lost=0}").build().expect("it is valid");
-    let kinds = ask::kinds_with(&["pulled-cable".to_owned()], &plan.own).expect("its kind");
+    let scenario = scenario.set("objective.faults.1={max_lost=0}").build().expect("it is valid");
+    let kinds = ask::kinds_with(&["pulled-cable".to_owned()], &scenario.own).expect("its kind");
     let laws = Some(vec!["no-loss"]);
     let asked = ProveOptions {
         faults: 1,
@@ -190,16 +190,16 @@ fn custom_fault_is_enumerated_and_recorded_in_the_certificate() {
         statics: false,
         faults_per_hour: None,
     };
-    let proof = plan.prove(&asked).expect("it ends");
+    let proof = scenario.prove(&asked).expect("it ends");
     assert_eq!(proof.verdict, Verdict::Refuted);
     let shown = proof.counterexample.as_ref().expect("a plan that is refuted");
     assert!(shown.scenario.contains("kind = \"pulled-cable\""), "{}", shown.scenario);
-    let written = certificate(&plan, &asked, &proof);
+    let written = certificate(&scenario, &asked, &proof);
     assert_eq!(written.asked.own, ["web keeps both pods", "hands-off", "pulled-cable"]);
     let unknown = written.question().expect_err("the command does not know them").to_string();
     assert!(unknown.contains("uses the custom extension `web keeps both pods`"), "{unknown}");
-    let (again, _) = written.question_with(&plan.own).expect("the program does");
-    assert_eq!(again.hash, plan.hash);
+    let (again, _) = written.question_with(&scenario.own).expect("the program does");
+    assert_eq!(again.hash, scenario.hash);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use rollproof::sim::Outcome;
 
 use crate::common::{parse, run};
 
-/// Runs two pods on four nodes behind a load balancer. `extra_toml` is further TOML, such as a fault.
+/// Simulates two pods on four nodes behind a load balancer. `extra_toml`, such as a fault, is appended to the scenario.
 fn run_behind_balancer(balancer: &str, extra_toml: &str, seed: u64) -> Outcome {
     let text = format!(
         r#"
@@ -54,7 +54,8 @@ at = "5m"
 lasting = "never"
 "#;
 
-// AWS Classic Load Balancers user guide, BackendConnectionErrors: "the load balancer retries the connection".
+// A Classic ELB retries a failed connection on another node. Source: AWS Classic Load Balancers user guide,
+// BackendConnectionErrors.
 #[test]
 fn retrying_load_balancer_hides_a_dead_node_from_new_connections() {
     for seed in 1..=3 {
@@ -69,10 +70,10 @@ fn retrying_load_balancer_hides_a_dead_node_from_new_connections() {
 fn nlb_loses_a_dead_nodes_share_until_health_checks_fail() {
     for seed in 1..=3 {
         let outcome = run_behind_balancer("preset = \"nlb\"", POWER_OFF_SPARE_NODE, seed);
-        // Detecting the dead node takes three health checks 30 s apart, a 10 s timeout for the last, and 30 to 40 s
-        // until the result takes effect.
+        // The NLB sends requests to the dead node for 100 to 140 s: three health checks 30 s apart, a 10 s timeout for
+        // the last, and 30 to 40 s until the result takes effect.
         assert!((100.0..=140.0).contains(&outcome.requests.exposed_s), "{:?}", outcome.requests);
-        // One of six nodes gets a sixth of the 50 requests per second.
+        // Until it is detected, the dead node, one of six targets, loses a sixth of the 50 requests per second.
         assert!((700..=1_350).contains(&outcome.requests.lost), "{:?}", outcome.requests);
     }
 }
@@ -154,9 +155,9 @@ traffic.users = {{ from = "outside", rps = 50 }}
 // balancer.
 #[test]
 fn a_readiness_gate_keeps_old_pods_until_the_new_ones_are_healthy_targets() {
-    // Registering the new target takes longer than the old pod's preStop hook.
-    let slow = "preset = \"google-http\", registration = \"40s\"";
-    let without = rolling_restart_outage_secs(&format!("{slow}, readiness_gate = false"));
+    // Registering a new pod with this load balancer takes 40 s, longer than the old pod's preStop hook of 25 s.
+    let slow_registration = "preset = \"google-http\", registration = \"40s\"";
+    let without = rolling_restart_outage_secs(&format!("{slow_registration}, readiness_gate = false"));
     assert!(without > 5.0, "the old target goes before the new one takes connections: {without}");
-    assert_eq!(rolling_restart_outage_secs(slow), 0.0);
+    assert_eq!(rolling_restart_outage_secs(slow_registration), 0.0);
 }

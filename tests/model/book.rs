@@ -5,7 +5,6 @@ use rollproof::sim::outcome::{Outcome, UpgradeResult, Verdict};
 
 use crate::common::{finished, load, load_with_strategy, run};
 
-/// The nodes in the order in which they were replaced.
 fn replacement_order(outcome: &Outcome) -> Vec<&str> {
     let mut units: Vec<&str> = Vec::new();
     for step in outcome.upgrade.steps.iter().filter(|step| step.phase == "transition") {

@@ -13,7 +13,6 @@ fn scenario_names() -> impl Iterator<Item = &'static str> {
     shipped::ALL.iter().map(|one| one.name)
 }
 
-/// Converts TOML to JSON, for validation against the schema.
 fn toml_text_to_json(text: &str) -> Json {
     toml::from_str::<toml::Value>(text).ok().and_then(|value| serde_json::to_value(value).ok()).expect("sound TOML")
 }
@@ -26,9 +25,9 @@ fn every_builtin_scenario_is_listed_and_loads_without_warnings() {
     assert_eq!(found, listed, "the list in src/scenario/shipped.rs lacks a file of scenarios/");
     for name in scenario_names() {
         let scenario = common::load(name, &[]);
-        // A scenario with a deliberate misconfiguration may already get a warning when it is loaded.
-        let planted = name.starts_with("flaws/") && !name.ends_with("-repaired");
-        assert!(planted || scenario.warnings.is_empty(), "{name}: {}", scenario.warnings);
+        // The scenarios in `flaws/` are misconfigured on purpose, so loading them may give a warning.
+        let is_misconfigured = name.starts_with("flaws/") && !name.ends_with("-repaired");
+        assert!(is_misconfigured || scenario.warnings.is_empty(), "{name}: {}", scenario.warnings);
         assert_eq!(scenario.name, name.rsplit('/').next().unwrap_or(name));
         assert!(scenario.about.ends_with('?'), "{name} asks a question");
         assert_eq!(shipped::find(name).map(|one| one.about()), Some(scenario.about));
@@ -72,7 +71,8 @@ fn scenarios_in_the_measured_directory_share_cluster_and_node_pools() {
     assert!(own.0.is_object() && own.1.is_array());
     for name in scenario_names().filter(|name| name.starts_with("measured/")) {
         assert_eq!(cluster(name).0, own.0, "{name}");
-        // `measured/etcdset` has other node pools, because its measuring client ran on a worker that was not drained.
+        // All scenarios have the same node pools, except `measured/etcdset`, whose real client ran on a worker that was
+        // not drained.
         assert!(name == "measured/etcdset" || cluster(name).1 == own.1, "{name}");
     }
 }
@@ -169,7 +169,7 @@ fn book_ch18_scenario_has_the_cluster_described_in_the_book() {
     assert_eq!((spec.horizon, spec.tail), (Span::mins(24 * 60), Span::mins(1)));
 }
 
-/// The first workload and the PodDisruptionBudgets of scenario `book-ch18` with these overrides.
+/// Loads the built-in scenario `book-ch18` with overrides, and returns its first workload and its PodDisruptionBudgets.
 fn web_app_and_pdbs(overrides: &[&str]) -> (AppSpec, Vec<PdbSpec>) {
     let spec = common::load("book-ch18", overrides).spec;
     (spec.apps.iter().next().cloned().expect("the app"), spec.budgets.clone())

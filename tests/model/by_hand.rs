@@ -7,10 +7,9 @@ use rollproof::world::store::NodeReady;
 
 use crate::common::{event_times, load, run, run_traced, trace_of};
 
-/// The seeds on which each test's assertions are checked.
 const SEED_RANGE: std::ops::RangeInclusive<u64> = 1..=20;
 
-/// When the action of every measured experiment starts, in seconds.
+/// When the drain or restart begins in each scenario under `scenarios/measured`, in seconds.
 const ACTION_START_S: f64 = 60.0;
 
 /// The start time and duration of each step in this phase, in seconds.
@@ -19,7 +18,7 @@ fn phase_times(outcome: &Outcome, phase: &str) -> Vec<(f64, f64)> {
     steps.map(|step| (step.start_s, step.end_s.expect("it ended") - step.start_s)).collect()
 }
 
-/// The first line of tool output, which summarizes the first drain.
+/// Returns the first message that the simulated upgrade tool printed, which summarizes its first drain.
 fn first_tool_output(outcome: &Outcome) -> &str {
     &outcome.upgrade.remarks.first().expect("each drain is remarked on").text
 }
@@ -35,12 +34,12 @@ fn draining_two_pods_with_min_available_5_of_6_retries_one_eviction() {
             "{}",
             first_tool_output(&outcome)
         );
-        let (start, lasted) = phase_times(&outcome, "draining")[0];
+        let (start, drain_secs) = phase_times(&outcome, "draining")[0];
         assert!((start - ACTION_START_S).abs() < 0.1, "seed {seed}: {start}");
-        // The second eviction comes 5 s after the first. Its pod object is deleted in one of the kubelet's status
-        // batches, 10 s apart, or, if the 1.20.2 kubelet lost a race, after the next container garbage collection, up
-        // to a minute later.
-        assert!((6.0..77.5).contains(&lasted), "seed {seed}: {lasted}");
+        // The drain takes at least 6 s, because the second eviction comes 5 s after the first. The kubelet deletes that
+        // Pod object in one of its status batches, 10 s apart, or, if the 1.20.2 kubelet lost a race, after the next
+        // container garbage collection, up to a minute later.
+        assert!((6.0..77.5).contains(&drain_secs), "seed {seed}: {drain_secs}");
         assert_eq!((outcome.pods.min_ready["web"], outcome.pdb_violations), (5, 0), "seed {seed}");
     }
 }
@@ -81,15 +80,15 @@ fn rolling_control_plane_restart_loses_no_workload_requests() {
         let outcome = run(&scenario, seed);
         assert_eq!(outcome.verdict, Verdict::Holds, "seed {seed}: {:?}", outcome.reasons);
         assert_eq!((outcome.requests.lost, outcome.requests.exposed_s), (0, 0.0), "seed {seed}");
-        let downs: Vec<f64> =
+        let restart_times: Vec<f64> =
             phase_times(&outcome, "transition").iter().map(|(start, _)| start - ACTION_START_S).collect();
-        // Each node adds five commands of 15 to 40 ms to its waits: the first stop and four starts. The other stops
-        // overlap with a wait.
-        for (down, waits) in downs.iter().zip([0.0, 22.0, 44.0]) {
+        // Restarting a control-plane node takes 22 s of waits plus five commands of 15 to 40 ms (one stop and four
+        // starts; the other stops overlap with a wait). Each node starts after the previous one.
+        for (down, waits) in restart_times.iter().zip([0.0, 22.0, 44.0]) {
             let commands = waits / 22.0 * 5.0;
-            assert!((commands * 0.015..=commands * 0.04).contains(&(down - waits)), "seed {seed}: {downs:?}");
+            assert!((commands * 0.015..=commands * 0.04).contains(&(down - waits)), "seed {seed}: {restart_times:?}");
         }
-        assert_eq!(downs.len(), 3);
+        assert_eq!(restart_times.len(), 3);
         assert!(outcome.etcd.is_some_and(|etcd| etcd.min_members == 2), "seed {seed}");
     }
 }
@@ -115,9 +114,9 @@ fn workers_restarted_one_at_a_time_are_never_reported_not_ready() {
         let (outcome, trace) = run_traced(&scenario, seed);
         assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "seed {seed}");
         assert_eq!((phase_times(&outcome, "draining").len(), outcome.upgrade.remarks.len()), (3, 3));
-        for (start, lasted) in phase_times(&outcome, "transition") {
+        for (start, restart_secs) in phase_times(&outcome, "transition") {
             // A worker's restart takes 5 s of downtime, 1 s for each of three services, and six commands.
-            assert!((8.08..8.25).contains(&lasted), "seed {seed}: {lasted} from {start}");
+            assert!((8.08..8.25).contains(&restart_secs), "seed {seed}: {restart_secs} from {start}");
         }
         let unready = |fact: &Fact| matches!(fact, Fact::NodeReadyIs { ready, .. } if *ready != NodeReady::True);
         assert_eq!(event_times(&trace, unready), Vec::<f64>::new(), "seed {seed}");

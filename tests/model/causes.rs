@@ -27,7 +27,8 @@ fn abrupt_exit_cluster(strategy: &str) -> Scenario {
     parse("fleet.toml", &text, &[])
 }
 
-/// The node whose upgrade step starts the chain, and the node of the first terminated pod in the chain.
+/// For a causal chain (indices into `trace`), returns the node whose upgrade step starts it and the node of its first
+/// terminated pod.
 fn chain_origin_nodes(trace: &Trace, chain: &[usize]) -> (Option<NodeId>, Option<NodeId>) {
     let facts = || chain.iter().map(|place| trace.records[*place].fact);
     let step = match facts().next() {

@@ -16,7 +16,6 @@ fn try_parse_scenario(text: &str, overrides: &[&str]) -> Result<Scenario, scenar
     try_parse("test.toml", text, overrides)
 }
 
-/// The TOML of a scenario with a `workers` pool configured by `worker_pool_keys`, and a `clients` pool.
 fn scenario_toml(strategy: &str, worker_pool_keys: &str, extra_toml: &str) -> String {
     format!(
         "schema = 1\ncluster.version = {{ from = '1.32.9', to = '1.33.5' }}\nstrategy.name = '{strategy}'\n\
@@ -35,7 +34,8 @@ fn run_scenario_toml(text: &str, overrides: &[&str]) -> Outcome {
     run_seed(text, overrides, 1)
 }
 
-/// Source: aws/containers-roadmap issue 2748.
+/// With `externalTrafficPolicy: Local`, requests are lost if EKS removes nodes from the load balancer when it cordons
+/// them. Source: aws/containers-roadmap issue 2748.
 #[test]
 fn a_local_traffic_policy_survives_eks_only_if_nodes_are_excluded_after_their_drain() {
     let ingress = "[app.ingress]\nreplicas = 3\nspread = 'one-per-host'\nreadiness.period = '5s'\n\
@@ -60,7 +60,7 @@ fn eks_updates_a_group_of_two_nodes_in_about_the_reported_time() {
     assert!((750.0..3600.0).contains(&seconds), "{seconds}");
 }
 
-/// Source: Azure/AKS issue 3055.
+/// AKS can drain the next node before the evicted pod's replacement has pulled its image. Source: Azure/AKS issue 3055.
 #[test]
 fn a_soak_or_a_pdb_keeps_aks_from_outrunning_slow_image_pulls() {
     let web = "limits.tail = '30m'\n[app.web]\nreplicas = 2\nimage_pull = '15m'\npre_stop = '10s'\n\
@@ -73,7 +73,7 @@ fn a_soak_or_a_pdb_keeps_aks_from_outrunning_slow_image_pulls() {
     }
 }
 
-/// Source: kubernetes/kubeadm issue 2991.
+/// API writes stall on an API server whose local etcd member has stopped. Source: kubernetes/kubeadm issue 2991.
 #[test]
 fn stopping_the_api_server_before_its_etcd_keeps_writes_from_stalling() {
     let probe = "cluster.control_plane.load_balancer = { preset = 'haproxy', next_tries = 2 }\nprobe = [{ name = \
@@ -87,7 +87,8 @@ fn stopping_the_api_server_before_its_etcd_keeps_writes_from_stalling() {
     assert!(failed(&scenario_toml("plan", "count = 1", &format!("{probe}\n{stage}")), &[]) < 5);
 }
 
-/// Source: sentry-kubernetes/charts issue 2038.
+/// If an image is gone from its registry, running pods continue, but pods on new nodes cannot start. Source:
+/// sentry-kubernetes/charts issue 2038.
 #[test]
 fn a_missing_image_stops_only_its_own_workload_and_only_on_new_nodes() {
     let rest = "[app.db]\nreadiness = {}\ntraffic.users = { from = 'pool:clients', rps = 1 }\n[app.web]\n\
@@ -122,7 +123,7 @@ fn advised_changes(text: &str, overrides: &[&str]) -> Vec<String> {
     advice.changes.iter().map(|change| format!("{}={}", change.path, change.value)).collect()
 }
 
-/// Source: Azure/AKS issue 2119.
+/// A surge node cannot be launched if its subnet has no free IP addresses. Source: Azure/AKS issue 2119.
 #[test]
 fn a_full_subnet_stops_every_upgrade_that_adds_nodes() {
     for strategy in ["aks-rolling", "gke-surge", "eks-managed"] {

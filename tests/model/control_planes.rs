@@ -45,9 +45,9 @@ fn strategies_keep_the_skew_policy_and_reject_skipping_a_minor_version() {
 
 #[test]
 fn strategies_upgrade_three_minor_versions_within_the_skew_policy() {
-    // Skip strategies that upgrade nothing, or only what a user's script says.
-    let upgrades = |strategy: &&&StrategyEntry| strategy.target == TargetVersionUse::Needed;
-    for name in CATALOG.iter().filter(upgrades).map(|strategy| strategy.entry.name) {
+    // Test only strategies that need a target version. The others upgrade nothing, or only what a user's script says.
+    let needs_target_version = |strategy: &&&StrategyEntry| strategy.target == TargetVersionUse::Needed;
+    for name in CATALOG.iter().filter(needs_target_version).map(|strategy| strategy.entry.name) {
         for nodes in ["walk", "jump"] {
             let nodes = format!("strategy.hop_nodes=\"{nodes}\"");
             let run =
@@ -88,7 +88,7 @@ fn etcd_is_upgraded_step_by_step_with_the_control_plane() {
     );
 }
 
-// Kubernetes documentation, "Deprecated API Migration Guide": clients of a version that is gone get 404.
+// Clients of a removed API version get HTTP 404. Source: Kubernetes documentation, "Deprecated API Migration Guide".
 #[test]
 fn workload_using_a_removed_api_version_cannot_start_new_pods() {
     let uses = r#"app.web.uses_apis=["extensions/v1beta1/Deployment"]"#;
@@ -124,8 +124,8 @@ fn run_with_slow_boot(strategy: &str, faults: &str) -> FinishedRun {
     finished(&load_with_strategy("book-ch18", strategy, &[machine, &faults]), 1, true)
 }
 
-/// A fault that makes validation pass wrongly for eight seconds. Tests set `OFFSET` to cover kOps's second validation
-/// attempt, 30 s after the interval that follows the termination.
+/// A fault that makes kOps's cluster validation pass for eight seconds although the cluster is unhealthy. Tests replace
+/// `OFFSET` so that it covers the second validation attempt, 30 s after the wait that follows a node's termination.
 const FALSE_HEALTH_FAULT_TOML: &str = r#"[{ kind = "false-health", at = "master-1:soak", offset = "OFFSET" }]"#;
 
 // Source: kops pkg/instancegroups at 1.9 and at HEAD; kops issues 4665, 5227, 8070, 9983.
@@ -170,7 +170,8 @@ fn etcd_leaders_at_node_shutdowns(run: &FinishedRun) -> Vec<(u32, Option<MasterI
     found
 }
 
-// Source: cluster-api controlplane/kubeadm/reconcilers/kubeadmcontrolplane.
+// With a surge, Cluster API adds the new etcd member before it removes an old one. Source: cluster-api
+// controlplane/kubeadm/reconcilers/kubeadmcontrolplane.
 #[test]
 fn cluster_api_with_surge_keeps_three_healthy_etcd_voters() {
     for seed in 1..=10 {
@@ -241,8 +242,8 @@ fn zero_control_plane_surge_requires_three_nodes() {
     assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{:?}", outcome.upgrade.blocker);
 }
 
-/// The upgrade tool's API server is gone, and its next connection reaches the same server, because the load balancer
-/// has not noticed yet. Although nothing else changes in the cluster, the tool's next poll must connect again.
+/// The API server that the upgrade tool uses stops, and the load balancer sends the tool's next connection to the same
+/// server. The tool must try again at its next poll, even if nothing else changes in the cluster.
 #[test]
 fn upgrade_tool_reconnects_after_a_refused_connection() {
     let outcome = common::run(&common::load("flaws/masters-without-surge-repaired", &[]), 23);

@@ -11,13 +11,13 @@ use rollproof::statistics::binomial::{clopper_pearson, fewest_plausible};
 use rollproof::statistics::sequential::{Decision, RateTest, TrialCounts, confidence_sequence};
 
 const CONFIDENCE_LEVEL: f64 = 0.95;
-/// The mean time between crashes of the etcd member, and the length of a run, in seconds.
+/// The mean time between crashes of the etcd member, in seconds.
 const MEAN_UPTIME_S: f64 = 3_000.0;
 const RUN_LENGTH_S: f64 = 720.0;
-/// The maximum number of seeds in one repetition of the experiment.
+/// The number of seeds that are simulated to compute one confidence interval. A sequential test may stop before using
+/// them all.
 const MAX_SEEDS_PER_REPETITION: u64 = 100;
 
-/// A cluster without an upgrade, in which one etcd member crashes at random times.
 fn etcd_crash_scenario() -> Scenario {
     Scenario::builder("coverage")
         .version("1.30.4", "1.30.4")
@@ -35,20 +35,21 @@ fn true_failure_rate() -> f64 {
     1.0 - libm::exp(-RUN_LENGTH_S / MEAN_UPTIME_S)
 }
 
-/// Whether each seed of one repetition fails.
-fn failed_flag_per_seed(plan: &Scenario, repetition: u64) -> Vec<bool> {
+/// Simulates the `repetition`-th block of `MAX_SEEDS_PER_REPETITION` seeds, and returns whether each run failed.
+fn failed_flag_per_seed(scenario: &Scenario, repetition: u64) -> Vec<bool> {
     let seeds = repetition * MAX_SEEDS_PER_REPETITION + 1..=(repetition + 1) * MAX_SEEDS_PER_REPETITION;
     let fails = |seed| {
-        let outcome = plan.run(seed).expect("it runs");
+        let outcome = scenario.run(seed).expect("it runs");
         assert!((outcome.sim_seconds - RUN_LENGTH_S).abs() < 1e-6, "{}", outcome.sim_seconds);
         outcome.verdict == Verdict::Refuted
     };
     seeds.map(fails).collect()
 }
 
-/// Whether one repetition's intervals contain the true rate, and whether its sequential tests decide wrongly.
+/// For one block of seeds: whether its confidence intervals contain the true failure rate, and whether its sequential
+/// tests decide wrongly.
 struct RepetitionResult {
-    /// Whether the fixed-sample interval over all seeds contains the true rate.
+    /// Whether the Clopper-Pearson interval over all seeds of the block contains the true failure rate.
     fixed_interval_covers: bool,
     /// Whether the confidence sequence contains the true rate when each sequential test stops.
     sequential_interval_covers: bool,
@@ -58,7 +59,8 @@ struct RepetitionResult {
 fn evaluate_repetition(failures: &[bool]) -> RepetitionResult {
     let truth = true_failure_rate();
     let failed = failures.iter().filter(|failed| **failed).count() as u64;
-    // Test one bound below the true rate and one above it. Each test may be wrong with probability `risk`.
+    // Use two sequential tests, with bounds below and above the true failure rate. Each may decide wrongly with
+    // probability 1 - `CONFIDENCE_LEVEL`.
     let tests = [truth - 0.06, truth + 0.06].map(|bound| RateTest { bound, risk: 1.0 - CONFIDENCE_LEVEL });
     let stop = |test: &RateTest| {
         let mut count = TrialCounts::default();
@@ -81,12 +83,13 @@ fn evaluate_repetition(failures: &[bool]) -> RepetitionResult {
     }
 }
 
-/// Asserts that enough repetitions contain the true rate, with a false alarm probability of at most 0.1%.
+/// Computes confidence intervals from `repetitions` blocks of seeds, and asserts that enough contain the true failure
+/// rate. Correct code fails this with a probability of at most 0.1%.
 fn assert_coverage(repetitions: u64) {
-    let plan = etcd_crash_scenario();
+    let scenario = etcd_crash_scenario();
     let all: Vec<RepetitionResult> = (0..repetitions)
         .into_par_iter()
-        .map(|number| evaluate_repetition(&failed_flag_per_seed(&plan, number)))
+        .map(|number| evaluate_repetition(&failed_flag_per_seed(&scenario, number)))
         .collect();
     let count = |which: &dyn Fn(&RepetitionResult) -> bool| all.iter().filter(|told| which(told)).count() as u64;
     let least = fewest_plausible(repetitions, CONFIDENCE_LEVEL, 0.001);
@@ -104,11 +107,12 @@ fn intervals_have_nominal_coverage_over_1000_repetitions() {
 
 #[test]
 fn too_narrow_an_interval_fails_the_coverage_check() {
-    // Check a 50% interval against the threshold for 95%, to show that the threshold can fail.
-    let plan = etcd_crash_scenario();
+    // A 50% confidence interval must miss the true failure rate too often to pass as a 95% one. Otherwise, the coverage
+    // check could never fail.
+    let scenario = etcd_crash_scenario();
     let truth = true_failure_rate();
     let narrow = |number| {
-        let failed = failed_flag_per_seed(&plan, number).iter().filter(|failed| **failed).count() as u64;
+        let failed = failed_flag_per_seed(&scenario, number).iter().filter(|failed| **failed).count() as u64;
         clopper_pearson(failed, MAX_SEEDS_PER_REPETITION, 0.5).contains(truth)
     };
     let held = (0..60_u64).into_par_iter().filter(|number| narrow(*number)).count() as u64;

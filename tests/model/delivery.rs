@@ -51,7 +51,6 @@ fn run_rollout(rollout_toml: &str, app_toml: &str) -> FinishedRun {
     finished(&rollout_scenario(rollout_toml, app_toml), 1, true)
 }
 
-/// Each stage that the rollout reached, with its time and traffic weight.
 fn rollout_stages(finished: &FinishedRun) -> Vec<(Time, RolloutStage, u32)> {
     let trace = finished.trace.as_ref().expect("it was asked for");
     let stage = |record: &rollproof::observe::trace::Record| match record.fact {
@@ -101,11 +100,14 @@ fn flagger_rolls_back_after_interval_times_threshold() {
         let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("it is rolled back");
         assert_eq!(aborted.since(first_failed), Span::secs(interval) * threshold);
         assert_eq!(canary_weights(&finished), [10]);
-        // From the first traffic shift until the rollback, the canary gets 10% of 200 requests per second and fails
-        // half.
-        let expected = 10.0 * (interval * (1 + threshold)) as f64;
+        // Until the rollback, the canary gets 10% of 200 requests per second and fails half of them: 10 errors per
+        // second.
+        let expected_errors = 10.0 * (interval * (1 + threshold)) as f64;
         let errors = lost_requests(&finished, LossCause::ServerError) as f64;
-        assert!((errors - expected).abs() < 6.0 * expected.sqrt() + 60.0, "{errors} of about {expected}");
+        assert!(
+            (errors - expected_errors).abs() < 6.0 * expected_errors.sqrt() + 60.0,
+            "{errors} of about {expected_errors}"
+        );
         assert!(finished.outcome.upgrade.remarks.iter().any(|it| it.text.contains("Flagger is rolling back web")));
     }
 }
@@ -225,10 +227,10 @@ fn progress_deadline_is_reset_by_pauses_and_new_ready_pods() {
     let canary = run_rollout(&rollout_table("argo-canary", &format!("{steps}\n{aborts}")), "");
     assert_eq!(time_of_stage(&canary, RolloutStage::Aborted), None, "{:?}", canary.outcome.upgrade.remarks);
     assert!(time_of_stage(&canary, RolloutStage::Completed).is_some());
-    // The pods become Ready over 90 s, with gaps of less than 30 s between them.
-    let slow = "start_up = { uniform = [\"5s\", \"90s\"] }";
+    // With this setting, the new pods become Ready over 90 s, but less than 30 s apart.
+    let slow_start_up = "start_up = { uniform = [\"5s\", \"90s\"] }";
     let aborts = "progress_deadline = \"40s\"\nprogress_deadline_abort = true";
-    let switch = run_rollout(&rollout_table("argo-blue-green", aborts), slow);
+    let switch = run_rollout(&rollout_table("argo-blue-green", aborts), slow_start_up);
     let (began, switched) =
         (time_of_stage(&switch, RolloutStage::Began), time_of_stage(&switch, RolloutStage::Weighted));
     let took = switched.expect("it is switched").since(began.expect("it begins"));
@@ -340,10 +342,14 @@ fn per_request_and_interval_modes_agree_on_server_errors() {
         let outcome = common::run(&scenario, 3);
         (outcome.requests.lost as f64, outcome.requests.expected_lost)
     };
-    let (counts, calls) = (of("interval"), of("per-request"));
-    // In per-request mode, the expected loss depends on the random number of arrivals, so allow 3%.
-    assert!((counts.1 - calls.1).abs() < 0.03 * counts.1, "{counts:?} {calls:?}");
-    for (lost, expected) in [counts, calls] {
+    let (interval_mode, per_request_mode) = (of("interval"), of("per-request"));
+    // In per-request mode the number of arrivals is random, so its expected loss may differ by 3% from that of interval
+    // mode.
+    assert!(
+        (interval_mode.1 - per_request_mode.1).abs() < 0.03 * interval_mode.1,
+        "{interval_mode:?} {per_request_mode:?}"
+    );
+    for (lost, expected) in [interval_mode, per_request_mode] {
         assert!((lost - expected).abs() < 5.0 * expected.sqrt(), "{lost} of {expected}");
     }
 }

@@ -9,8 +9,8 @@ use rollproof::world::store::{Component, NodeReady};
 
 use crate::common::{client_pool_toml, event_times, fault_toml, parse, run_traced};
 
-/// A scenario with three control-plane nodes, three workers and a three-replica workload with clients. `extra_toml` is
-/// further TOML.
+/// A scenario with three control-plane nodes, three workers and a three-replica workload with clients, plus the tables
+/// in `extra_toml`.
 fn base_scenario(strategy: &str, extra_toml: &str) -> Scenario {
     scenario_with_overrides(strategy, extra_toml, &[])
 }
@@ -144,10 +144,11 @@ fn webhook_without_a_backend_rejects_evictions_unless_policy_is_ignore() {
         )
     };
     let refused = |fact: &Fact| matches!(fact, Fact::WebhookFailed { ignored: false, .. });
-    // Source: kubectl pkg/drain: an eviction is retried only after HTTP 429.
-    let (must, trace) = run_traced(&base_scenario("kops", &more("Fail")), 2);
-    assert_eq!(must.upgrade.result, UpgradeResult::Failed);
-    assert!(must.upgrade.blocker.is_some_and(|blocker| blocker.contains("failed calling webhook")));
+    // With `failurePolicy: Fail`, the webhook's error fails the drain, which retries an eviction only after HTTP 429.
+    // Source: kubectl pkg/drain.
+    let (outcome, trace) = run_traced(&base_scenario("kops", &more("Fail")), 2);
+    assert_eq!(outcome.upgrade.result, UpgradeResult::Failed);
+    assert!(outcome.upgrade.blocker.is_some_and(|blocker| blocker.contains("failed calling webhook")));
     let told = event_times(&trace, refused);
     assert!(!told.is_empty() && told.iter().all(|at| *at >= injection_time(&trace)), "{told:?}");
     let (may, trace) = run_traced(&base_scenario("kops", &more("Ignore")), 2);
@@ -307,11 +308,14 @@ fn reconnected_etcd_member_forces_an_election_only_without_pre_vote() {
         let (_, trace) = run_traced(&scenario_with_overrides("none", &strikes, &overrides), 1);
         event_times(&trace, |fact| matches!(fact, Fact::MemberLeads { .. }))
     };
-    let (before, since) = (leads("1.14.10", "1.15.7"), leads("1.30.4", "1.31.1"));
+    let (without_pre_vote, with_pre_vote) = (leads("1.14.10", "1.15.7"), leads("1.30.4", "1.31.1"));
     let new = |leads: &[f64]| leads.iter().copied().filter(|at| *at > 1.0).collect::<Vec<f64>>();
-    assert!(new(&since).is_empty(), "{since:?}");
-    // Each partition heals after one minute, and the elections follow right after.
-    assert!(new(&before).len() >= 3 && new(&before).iter().all(|at| (at - 60.0) % 120.0 < 5.0), "{before:?}");
+    assert!(new(&with_pre_vote).is_empty(), "{with_pre_vote:?}");
+    // Without pre-vote, an election follows within 5 s of the end of each one-minute partition.
+    assert!(
+        new(&without_pre_vote).len() >= 3 && new(&without_pre_vote).iter().all(|at| (at - 60.0) % 120.0 < 5.0),
+        "{without_pre_vote:?}"
+    );
 }
 
 #[test]
@@ -358,7 +362,8 @@ fn a_volume_that_does_not_detach_keeps_its_pod_from_starting_elsewhere_until_it_
     let (_, free) = run_traced(&base_scenario("kops", db), 1);
     let (longest, started) = slowest_pod_wait_and_start_secs(&held);
     assert!(slowest_pod_wait_and_start_secs(&free).0 < 60.0, "{:?}", slowest_pod_wait_and_start_secs(&free));
-    // Retries are at most 2 min 2 s apart.
+    // The slowest pod waits for the registry, and starts within 140 s of its recovery, because pull retries are at most
+    // 2 min 2 s apart.
     assert!(longest > 100.0 && (0.0..140.0).contains(&(started - recovery_time(&held))), "{longest} {started}");
 }
 
@@ -376,7 +381,7 @@ fn dns_outage_fails_only_new_in_cluster_connections() {
         1,
     );
     let lost = |client: &str| outcome.requests.by_client[client].lost;
-    // 50 requests per second for one minute.
+    // The client that opens new connections loses all of its 50 requests per second during the one-minute DNS outage.
     assert!((2_700..3_300).contains(&lost("web/new")), "{:?}", outcome.requests.by_client);
     assert_eq!((lost("web/kept"), lost("web/outside")), (0, 0), "{:?}", outcome.requests.by_client);
     assert_eq!(outcome.requests.by_cause.keys().collect::<Vec<_>>(), ["dns"]);
@@ -432,8 +437,8 @@ fn pods_marked_not_ready_after_their_kubelet_returned_recover() {
     let many = "[app.many]\nreplicas = 1500\ncpu = \"1m\"\nmemory = \"1Mi\"\n";
     let more = many.to_owned()
         + &fault_toml("kubelet-start-failure", "target = \"workers-1\"\nat = \"1m\"\nlasting = \"47s\"");
-    let plan = scenario_with_overrides("none", &more, &["node_pool[0].max_pods=600", "limits.horizon='10m'"]);
-    let (_, trace) = run_traced(&plan, 1);
+    let scenario = scenario_with_overrides("none", &more, &["node_pool[0].max_pods=600", "limits.horizon='10m'"]);
+    let (_, trace) = run_traced(&scenario, 1);
     let turned = |to: bool| event_times(&trace, |fact| matches!(fact, Fact::PodReady { ready, .. } if *ready == to));
     assert!(
         turned(false).last().is_some_and(|last| *last > recovery_time(&trace) + 10.0),

@@ -9,7 +9,8 @@ use rollproof::fidelity::row::{MetricCategory, Unit};
 use rollproof::fidelity::{FidelityOptions, bundled, cases, compare};
 use serde_json::Value;
 
-/// Seeds per configuration: few enough to be fast, but enough to reject a metric with four repetitions.
+/// Seeds to simulate for each measured configuration: few enough to be fast, but enough to detect a mismatch with only
+/// four measurements.
 const SEEDS_PER_CONFIGURATION: u64 = 60;
 
 fn read_measurements(files: &[&str]) -> Vec<Measurement> {
@@ -27,14 +28,13 @@ fn all_metrics(report: &FidelityReport) -> impl Iterator<Item = &MetricResult> {
     report.families.iter().flat_map(|family| &family.settings).flat_map(|setting| &setting.rows)
 }
 
-/// The smallest p-value among the metrics with this name.
 fn min_p_value(report: &FidelityReport, metric_name: &str) -> f64 {
     all_metrics(report).filter(|row| row.name == metric_name).filter_map(|row| row.p).fold(1.0, f64::min)
 }
 
 /// Multiplies every time and duration in a measured result by three. Counts are unchanged.
 fn triple_measured_durations(value: &mut Value, parent_key: &str) {
-    /// The keys whose values are counts, not times.
+    /// The JSON keys in a measurement whose values are counts, not durations.
     const COUNT_KEYS: [&str; 14] = [
         "counts",
         "sent",
@@ -59,7 +59,7 @@ fn triple_measured_durations(value: &mut Value, parent_key: &str) {
         Value::Object(entries) => {
             let drained = entries.contains_key("retries429");
             for (key, item) in entries.iter_mut().filter(|(key, _)| !COUNT_KEYS.contains(&key.as_str())) {
-                // In a drain's result, `pods` is a count.
+                // Skip the other keys that hold no duration. `pods` holds a count only in the measurement of a drain.
                 if !(drained && key == "pods") && key != "endpoints" && key != "api_bad" {
                     triple_measured_durations(item, key);
                 }
@@ -115,7 +115,7 @@ fn measurements_with_tripled_times_fail_the_fidelity_check_in_every_experiment()
             let report = compare_with_measurements(late.clone(), seeds, 0);
             !report.fits && all_metrics(&report).any(|row| row.verdict == MetricVerdict::Off)
         };
-        // An experiment with few repetitions needs more seeds to reach a small enough p-value.
+        // An experiment with few measurements may need ten times as many seeds to reach a significant p-value.
         assert!(is_rejected(SEEDS_PER_CONFIGURATION) || is_rejected(10 * SEEDS_PER_CONFIGURATION), "{name}");
     }
 }
@@ -143,7 +143,8 @@ fn synthetic_samples(width_factor: f64, count: usize) -> Vec<MetricSamples> {
         let measured = (0..3).map(|rep| MeasuredValue {
             repetition: number * 3 + rep,
             judged: true,
-            // Spread the quantiles evenly over all metrics, in scrambled order.
+            // Spread the measured values of all metrics evenly over the distribution's quantiles. Multiplying by 37
+            // scrambles their order.
             value: Some(value(((number * 3 + rep) * 37 % (3 * count)) as f64 / (3 * count) as f64)),
         });
         let simulated = (0..400).map(|seed| Some(20.0 + (value(f64::from(seed) / 400.0) - 20.0) * width_factor));
@@ -169,8 +170,8 @@ fn too_wide_a_model_fails_coverage_and_if_extreme_every_metric() {
     );
     assert!(true_model.figures.iter().all(|row| row.verdict == MetricVerdict::Fits));
     assert!(true_model.coverage.iter().all(|test| test.fits), "{:?}", true_model.coverage);
-    // If the simulated distribution is 2.5 times as wide as the true one, each metric passes on its own, but far too
-    // many values fall inside the central interval.
+    // A simulated distribution that is 2.5 times too wide still fits each single metric. Only the coverage test, below,
+    // detects it.
     assert!(wide.figures.iter().all(|row| row.verdict == MetricVerdict::Fits));
     let half = wide.coverage.iter().find(|test| test.percent == 50).expect("it is tested");
     assert!(!half.fits && half.p_many < FAMILY_ERROR && half.p_few > 0.5, "{half:?}");
@@ -226,7 +227,6 @@ fn threads_and_the_order_of_experiments_change_nothing() {
     assert_eq!(names(&one), names(&compare_with_measurements(turned, 20, 2)));
 }
 
-/// The simulated medians of the named metrics of an experiment with these parameters.
 fn simulated_medians<const N: usize>(experiment: &str, params: &str, metric_names: [&str; N]) -> [f64; N] {
     let result = r#"{"load": {"counts": {"ok": 1, "refused": 0, "reset": 0, "timeout": 0}, "sent": 1},
         "members": {"m1": {"longest_ok_gap": [1.0, 0.0], "failed": 1, "failed_sent": [0.0, 1.0], "fail_after": 7}}}"#;
@@ -235,7 +235,6 @@ fn simulated_medians<const N: usize>(experiment: &str, params: &str, metric_name
     metric_names.map(|name| all_metrics(&found).find(|row| row.name == name).and_then(|row| row.median).expect(name))
 }
 
-/// The parameters of a rolling restart experiment, as JSON.
 fn rollout_params(prestop: u32, keepalive: bool, mode: &str) -> String {
     format!(
         r#"{{"rps": 200, "secs": 28, "replicas": 4, "mode": "{mode}", "keepalive": {keepalive}, "prestop": {prestop}}}"#
@@ -249,7 +248,8 @@ fn simulation_uses_the_experiments_parameters() {
     assert!((900.0..=1000.0).contains(&ok), "{ok} of 1000");
 }
 
-// Measured: 21 to 38 refused and 48 to 140 black-holed requests without a preStop hook, and none with a 5 s hook.
+// A real cluster refused 21 to 38 requests and black-holed 48 to 140 without a preStop hook, and lost none with a 5 s
+// hook.
 #[test]
 fn five_second_prestop_hook_prevents_loss_in_a_rolling_restart() {
     let names = ["ok", "refused", "black hole"];
@@ -258,8 +258,8 @@ fn five_second_prestop_hook_prevents_loss_in_a_rolling_restart() {
     assert_eq!(simulated_medians("rollout", &rollout_params(5, false, "abrupt"), names), [5600.0, 0.0, 0.0]);
 }
 
-// Measured: 2 to 6 refused and no black-holed requests on keep-alive connections, against 21 to 38 and 48 to 140 on new
-// ones.
+// On keep-alive connections, a real cluster refused 2 to 6 requests and black-holed none. On new connections, it
+// refused 21 to 38 and black-holed 48 to 140.
 #[test]
 fn new_connections_lose_ten_times_as_much_as_kept_alive_ones() {
     let names = ["refused", "cut", "black hole"];
@@ -269,8 +269,8 @@ fn new_connections_lose_ten_times_as_much_as_kept_alive_ones() {
     assert!(kept.iter().sum::<f64>() * 5.0 < new.iter().sum::<f64>(), "{kept:?} against {new:?}");
 }
 
-// Measured: 2 to 29 requests are reset if the process exits immediately, and 0 to 5 if it finishes them. The number
-// refused is the same.
+// On a real cluster, 2 to 29 requests were reset if the process exited immediately, and 0 to 5 if it finished them
+// first. Equally many were refused.
 #[test]
 fn graceful_exit_resets_fewer_requests_but_refuses_as_many() {
     let names = ["refused", "cut"];
@@ -280,8 +280,8 @@ fn graceful_exit_resets_fewer_requests_but_refuses_as_many() {
     assert!((graceful[0] / abrupt[0] - 1.0).abs() < 0.35, "{abrupt:?} against {graceful:?}");
 }
 
-// Measured: a gap of 1.05 to 1.59 s after SIGKILL, and 0.04 to 0.07 s after SIGTERM. `model/probes.rs` tests the effect
-// of pre-vote.
+// On a real cluster, etcd writes paused for 1.05 to 1.59 s after SIGKILL of the leader, and 0.04 to 0.07 s after
+// SIGTERM. `model/probes.rs` tests the effect of pre-vote.
 #[test]
 fn etcd_leader_outage_after_sigterm_is_a_twentieth_of_that_after_sigkill() {
     let names = ["longest gap", "puts failed"];
@@ -351,7 +351,8 @@ mod page {
     use rollproof::report::look::TerminalStyle;
     use rollproof::report::{fidelity_plot, fidelity_text, json};
 
-    /// A report of synthetic metrics, whose numbers do not depend on the model.
+    /// Builds a `rollproof fidelity` report from made-up measured and simulated values, so that it does not change with
+    /// the simulator.
     fn synthetic_report() -> FidelityReport {
         let mut samples = super::synthetic_samples(1.0, 3);
         samples[1].simulated.iter_mut().for_each(|value| *value = value.map(|value| value - 15.0));

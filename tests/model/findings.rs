@@ -39,15 +39,15 @@ fn finding_ids(findings: &[Finding]) -> Vec<(&str, &str)> {
     findings.iter().map(|finding| (finding.id.as_str(), finding.cause)).collect()
 }
 
-fn run_advise_until(plan: &Scenario, is_out_of_time: &(dyn Fn() -> bool + Sync)) -> Advice {
+fn run_advise_until(scenario: &Scenario, is_out_of_time: &(dyn Fn() -> bool + Sync)) -> Advice {
     let mut question = AdviseOptions::default();
     question.seeds = 4;
     let mut work = ExecOptions { over: is_out_of_time, ..exec_options(1) };
-    advise(plan, &question, &mut work).expect("the search ends")
+    advise(scenario, &question, &mut work).expect("the search ends")
 }
 
-fn run_advise(plan: &Scenario) -> Advice {
-    run_advise_until(plan, &|| false)
+fn run_advise(scenario: &Scenario) -> Advice {
+    run_advise_until(scenario, &|| false)
 }
 
 fn advised_settings(advice: &Advice) -> Vec<String> {
@@ -272,15 +272,15 @@ proptest! {
         let apps = workloads.iter().enumerate().map(
             |(index, keys)| workload_with_clients(&format!("app{index}"), keys)
         );
-        let plan = shop_scenario(strategy, &apps.collect::<String>());
-        let before = run_first_seed(&plan);
+        let scenario = shop_scenario(strategy, &apps.collect::<String>());
+        let before = run_first_seed(&scenario);
         prop_assert_eq!(before.findings.is_empty(), before.verdict != Verdict::Refuted);
 
-        let advice = run_advise(&plan);
+        let advice = run_advise(&scenario);
         let changed = parse("changed.toml", &advice.document, &[]);
         let after = run_first_seed(&changed);
         prop_assert!(!advice.holds() || after.verdict == Verdict::Holds);
-        for ((old, new), keys) in plan.spec.apps.iter().zip(changed.spec.apps.iter()).zip(&workloads) {
+        for ((old, new), keys) in scenario.spec.apps.iter().zip(changed.spec.apps.iter()).zip(&workloads) {
             prop_assert!(new.replicas == old.replicas || keys.contains("stateless"));
             prop_assert!(new.pre_stop == old.pre_stop || new.pre_stop < new.grace);
         }

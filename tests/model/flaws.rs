@@ -1,5 +1,6 @@
-//! Each scenario in `scenarios/flaws` has one planted flaw and must be refuted with a causal chain that names it, while
-//! its `-repaired` twin holds. Static checks are disabled, so the simulation has to find the flaw.
+//! Each scenario in `scenarios/flaws` has one deliberate misconfiguration. A proof must fail it with a causal chain
+//! that names the misconfiguration, and must pass its `-repaired` version. Static checks are disabled, so the
+//! simulation has to find the problem.
 
 use std::collections::BTreeSet;
 
@@ -58,8 +59,8 @@ fn load_flaw_scenario(name: &str) -> Scenario {
     load(&format!("flaws/{name}"), &[])
 }
 
-fn run_proof(plan: &Scenario, flaw: &PlantedFlaw) -> Proof {
-    // One kind of fault is enough to expose these flaws, and keeps the proof fast.
+fn run_proof(scenario: &Scenario, flaw: &PlantedFlaw) -> Proof {
+    // Inject only `etcd-member-stop`, which is fast and exposes every misconfiguration that needs a fault.
     let kinds = ask::kinds(&["etcd-member-stop".to_owned()]).expect("a kind");
     let laws = (flaw.fault_count > 0).then(|| vec![flaw.invariant]);
     let ask = ProveOptions {
@@ -72,7 +73,7 @@ fn run_proof(plan: &Scenario, flaw: &PlantedFlaw) -> Proof {
         statics: false,
         faults_per_hour: None,
     };
-    prove(plan, &ask, &mut exec_options(2)).unwrap_or_else(|failed| panic!("{}: {failed}", flaw.name))
+    prove(scenario, &ask, &mut exec_options(2)).unwrap_or_else(|failed| panic!("{}: {failed}", flaw.name))
 }
 
 #[test]
@@ -94,8 +95,8 @@ fn every_planted_flaw_is_refuted_and_every_repaired_scenario_passes() {
 #[test]
 fn no_prestop_is_harmless_if_the_app_outwaits_the_slowest_kube_proxy() {
     let proof = |changes: &[&str]| {
-        let plan = load("flaws/no-pre-stop", changes);
-        run_proof(&plan, &planted_flaw("no-pre-stop", "no-exposure", "")).verdict
+        let scenario = load("flaws/no-pre-stop", changes);
+        run_proof(&scenario, &planted_flaw("no-pre-stop", "no-exposure", "")).verdict
     };
     let waits = "app.web.reaction='2s'";
     assert_eq!(proof(&["app.web.reaction='10s'"]), Verdict::Holds, "slack of seconds");
@@ -113,8 +114,8 @@ fn flaws_folder_contains_exactly_the_flawed_and_repaired_pairs() {
     assert_eq!(found, PLANTED_FLAWS.iter().flat_map(twins).collect());
 }
 
-/// Property-based search: among random mutations of a repaired scenario, it finds the planted flaw and shrinks it to a
-/// short scenario with no other flaw.
+/// Property tests that mutate a correct scenario at random until it has a given misconfiguration, then shrink it to a
+/// short scenario with no other.
 #[cfg(feature = "proptest")]
 mod shrinking {
     use super::*;
@@ -125,11 +126,11 @@ mod shrinking {
     use toml::{Table, Value};
 
     const PROPERTY_TEST_CASE_COUNT: u32 = 1_000;
-    /// The maximum number of non-empty lines in a shrunk scenario.
     const MAX_SHRUNK_SCENARIO_LINES: usize = 25;
 
-    /// Selects the flaws that need no fault and run in milliseconds. `metrics-drained` needs 28 lines and a hundred
-    /// times as long, because it has an autoscaled workload, its load and a metrics server.
+    /// Whether a misconfiguration shows without a fault, in a small scenario that runs in milliseconds.
+    /// `metrics-drained` does not: with its autoscaler, load and metrics server, its scenario has 28 lines and runs a
+    /// hundred times as long.
     fn is_cheap_to_search(flaw: &PlantedFlaw) -> bool {
         flaw.fault_count == 0 && flaw.name != "metrics-drained"
     }
@@ -148,7 +149,6 @@ mod shrinking {
         table.iter().flat_map(within).collect()
     }
 
-    /// The key changes that turn the scenario `from` into `to`.
     fn diff_keys(from: &Table, to: &Table) -> Vec<KeyChange> {
         let (old, new) = (leaf_values(from, &[]), leaf_values(to, &[]));
         let gone = old.iter().filter(|(path, _)| new.iter().all(|(other, _)| other != path));
@@ -186,8 +186,8 @@ mod shrinking {
         scenario::document(&load_flaw_scenario(name)).parse().expect("it is TOML")
     }
 
-    /// Generates valid mutations of the repaired scenario. Each change of this flaw is applied with probability 0.5,
-    /// and each change of another flaw with probability 0.05.
+    /// Generates valid mutations of the correct (`-repaired`) scenario for `flaw`. Each key change that introduces
+    /// `flaw` is applied with probability 0.5, and each other one in `all_changes` with probability 0.05.
     fn any_mutation_of_repaired(flaw: &PlantedFlaw, all_changes: &[KeyChange]) -> impl Strategy<Value = Case> + use<> {
         let repaired = scenario_table(&format!("{}-repaired", flaw.name));
         let own = diff_keys(&repaired, &scenario_table(flaw.name));
@@ -203,8 +203,8 @@ mod shrinking {
         })
     }
 
-    /// The property for which the search seeks a counterexample. It fails if the scenario violates the flaw's invariant
-    /// but holds once the repairs in `repairs` are applied.
+    /// Fails the property test if the generated scenario violates the invariant of `flaw`, but passes once the key
+    /// changes in `repairs` are applied.
     fn fail_if_repairs_fix_the_case(
         flaw: &PlantedFlaw,
         repairs: &[KeyChange],

@@ -1,5 +1,4 @@
-//! Tests the import of upgrade tools, their per-pool settings, eviction-blocking annotations and self-hosted control
-//! planes.
+//! Tests the import of upgrade tools, per-pool settings, eviction-blocking annotations and self-hosted control planes.
 
 use rollproof::base::Span;
 use rollproof::import::{Imported, Options};
@@ -25,7 +24,6 @@ fn karpenter_node_pool_yaml(spec: &str) -> String {
     object_yaml("karpenter.sh/v1", "NodePool", "default", &format!("spec: {{{spec}}}"))
 }
 
-/// A Deployment `web` with these fields in its pod spec.
 fn web_deployment_yaml(pod_spec_fields: &str) -> String {
     let template =
         format!("metadata: {{labels: {{app: web}}}}, spec: {{containers: [{{name: web}}], {pod_spec_fields}}}");
@@ -52,13 +50,12 @@ fn toml_table_lines<'i>(imported: &'i Imported, header: &str) -> impl Iterator<I
     table.map(|line| line.split_once("  #").map_or(line, |(line, _)| line))
 }
 
-/// The keys of a pool's `strategy` table.
 fn pool_strategy_keys(import: &Imported, pool: &str) -> Vec<String> {
     let lines = toml_table_lines(import, &format!("[[node_pool]]\nname = \"{pool}\""));
     lines.filter_map(|line| line.strip_prefix("strategy.")).map(str::to_owned).collect()
 }
 
-/// A value in `[strategy]`, without quotes. Empty if it is absent.
+/// Returns the unquoted value of `key` in the imported scenario's `[strategy]` table, or an empty string.
 fn strategy_setting(import: &Imported, key: &str) -> String {
     let value = toml_table_lines(import, "\n[strategy]").find_map(|line| line.strip_prefix(key)?.strip_prefix(" = "));
     value.unwrap_or_default().replace('"', "")

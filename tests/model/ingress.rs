@@ -6,8 +6,8 @@ use rollproof::world::fact::{Fact, LossCause};
 
 use crate::common::{client_pool_toml, parse, run, run_traced};
 
-/// Clients call `backend_toml` through `frontend_toml`, while the workload named `restarted_app` gets a rolling
-/// restart.
+/// A scenario in which clients reach the workload `web` through the proxy workload `front`, and `restarted_app` gets a
+/// rolling restart. The `*_toml` arguments add settings to `web`, `front` and the clients.
 fn ingress_scenario(
     router: &str,
     restarted_app: &str,

@@ -10,8 +10,7 @@ use rollproof::world::store::NodeReady;
 
 use crate::common::{fault_toml, parse, run_traced};
 
-/// A scenario with three control-plane nodes, three workers in three zones and a three-replica workload. `extra_toml`
-/// is further TOML.
+/// A scenario with three control-plane nodes, three workers in three zones, a three-replica workload and `extra_toml`.
 fn base_scenario(strategy: &str, extra_toml: &str) -> Scenario {
     let text = format!(
         r#"
@@ -47,7 +46,6 @@ fn refused_launches(trace: &Trace) -> Vec<(f64, LaunchFailure)> {
     trace.records.iter().filter_map(|r| refused(r.fact).map(|why| (r.at.secs_f64(), why))).collect()
 }
 
-/// The worker nodes that were launched, in order.
 fn launched_workers(trace: &Trace) -> Vec<NodeId> {
     let of = |fact| if let Fact::MachineLaunched { node } = fact { Some(node) } else { None };
     let all = trace.records.iter().filter_map(|record| of(record.fact));
@@ -215,7 +213,7 @@ fn eks_fails_if_no_surge_node_lands_in_an_old_nodes_zone() {
     let strike = fault_toml("zone-capacity", "target = \"zone-1\"\nat = \"workers:surge-wait\"\nlasting = \"never\"");
     let scenario = base_scenario("eks-managed", &strike);
     let (outcome, trace) = run_traced(&scenario, 1);
-    // All six surge nodes land in zones 2 and 3, while EKS waits for a new node in zone 1.
+    // EKS fails because it waits for a new node in zone 1, while all six surge nodes launched in zones 2 and 3.
     let blocker = outcome.upgrade.blocker.expect("it fails");
     assert!(blocker.contains("no new node is ready in zone 1"), "{blocker}");
     assert_eq!(launched_workers(&trace).len(), 6);
@@ -239,7 +237,8 @@ fn eks_scale_in_follows_the_termination_policy() {
         };
         trace.records.iter().filter_map(off).collect::<Vec<_>>()
     };
-    // Six surge nodes are launched first, then three replacements for the old nodes.
+    // EKS launches six surge nodes first, then three replacements for the old nodes. With the `oldest-template` policy,
+    // scaling in removes the first six.
     let mut oldest = last_to_go("oldest-template");
     oldest.sort_unstable();
     assert_eq!(oldest, [0, 1, 2, 3, 4, 5]);
@@ -270,7 +269,7 @@ fn cluster_autoscaler_removes_idle_surge_nodes_during_slow_drains() {
         let spec = std::sync::Arc::make_mut(&mut scenario.spec);
         let workers = spec.pools.ids().next().expect("a pool");
         spec.pools[workers].size = Some((1, 20));
-        // The PDB and a long preStop hook make each drain take minutes.
+        // Give the workload a long preStop hook, so that, with its PodDisruptionBudget, each drain takes minutes.
         let web = spec.apps.ids().next().expect("an app");
         spec.apps[web].pre_stop = rollproof::base::Span::mins(6);
         spec.apps[web].grace = rollproof::base::Span::mins(8);
@@ -279,14 +278,14 @@ fn cluster_autoscaler_removes_idle_surge_nodes_during_slow_drains() {
     let (alone, _) = run_traced(&sized(""), 1);
     let (fought, _) = run_traced(&sized(&actor_table("cluster-autoscaler", "")), 1);
     assert_eq!(alone.upgrade.result, UpgradeResult::Completed);
-    // The original nodes are numbered 1 to 3, so higher numbers are surge nodes.
-    let is_fresh = |label: &str| {
+    // The original workers are numbered 1 to 3, so a higher number identifies a surge node.
+    let is_surge_node = |label: &str| {
         label.strip_prefix("workers-").is_some_and(|number| number.parse::<u32>().is_ok_and(|number| number > 3))
     };
     let removed = fought.upgrade.remarks.iter().filter_map(|remark| {
         let (label, _) =
             remark.text.strip_prefix("cluster-autoscaler: removing node ")?.split_once(", unneeded since")?;
-        is_fresh(label).then_some(label)
+        is_surge_node(label).then_some(label)
     });
     assert!(removed.count() >= 3, "{:?}", fought.upgrade.remarks);
     assert!(fought.cost.extra_node_hours < alone.cost.extra_node_hours);
@@ -317,8 +316,8 @@ fn descheduler_adds_evictions_but_respects_the_pdb() {
     assert_eq!(with.pdb_violations, 0);
 }
 
-/// Adds a workload with a HorizontalPodAutoscaler of 2 to 8 replicas and a metrics server. The load starts at 32
-/// requests per second and changes by `steps`.
+/// A scenario with a metrics server and a workload that an HPA scales between 2 and 8 replicas. The load starts at 32
+/// requests per second, and `steps` lists its later changes.
 fn hpa_scenario(hpa: &str, steps: &str, extra_toml: &str) -> Scenario {
     let text = format!(
         r#"
@@ -374,10 +373,13 @@ fn hpa_does_not_scale_while_metrics_are_unavailable() {
         assert_eq!(all.len(), 1, "{all:?}");
         all[0].0
     };
-    let (with, without) = (at(""), at(dies));
-    assert!((315.0..331.0).contains(&with), "{with}");
-    // The replacement metrics pod takes four minutes to start.
-    assert!((290.0 + 240.0 + 15.0..290.0 + 240.0 + 90.0).contains(&without), "{without}");
+    let (scaled_up_with_metrics, scaled_up_without_metrics) = (at(""), at(dies));
+    assert!((315.0..331.0).contains(&scaled_up_with_metrics), "{scaled_up_with_metrics}");
+    // The scale-up waits for the replacement metrics-server pod, which takes 240 s to start.
+    assert!(
+        (290.0 + 240.0 + 15.0..290.0 + 240.0 + 90.0).contains(&scaled_up_without_metrics),
+        "{scaled_up_without_metrics}"
+    );
 }
 
 #[test]
@@ -425,8 +427,8 @@ fn a_new_node_is_ready_once_its_network_plugins_pod_has_started_there() {
     }
 }
 
-/// Source: incident A34 of EKS 1.25 (2024-02). An add-on did not start on new nodes, so none became Ready. The node
-/// group's upgrade failed, and the old nodes kept running.
+/// Reproduces a reported EKS 1.25 incident (source: incident A34, 2024-02): an add-on did not start on new nodes, so
+/// none became Ready. The node group's upgrade failed, and the old nodes kept running.
 #[test]
 fn nodes_that_cannot_pull_the_cni_image_stay_not_ready_and_fail_the_upgrade() {
     let strike = fault_toml("registry-down", "at = \"workers-1:transition\"\nlasting = \"never\"");

@@ -1,4 +1,4 @@
-//! Tests the functions exported at the crate root, as a user's test suite would call them.
+//! Tests the API that the crate root exports, as a user's own test suite would call it.
 
 use std::path::Path;
 

@@ -22,7 +22,8 @@ fn three_nodes_yaml() -> String {
     [("n1", "a", "arm64"), ("n2", "b", "amd64"), ("n3", "b", "amd64")].map(one).concat()
 }
 
-/// A Deployment with `maxUnavailable: 1`, and with these further fields in its pod spec.
+/// Returns the manifests of a Deployment and its PodDisruptionBudget (`maxUnavailable: 1`). `pod_spec_fields` is YAML
+/// to add to the pod spec.
 fn deployment_with_pdb_yaml(name: &str, namespace: &str, replicas: u32, pod_spec_fields: &str) -> String {
     let head = format!("metadata: {{name: {name}, namespace: {namespace}}}");
     let selector = format!("selector: {{matchLabels: {{app: {name}}}}}");

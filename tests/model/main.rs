@@ -57,8 +57,8 @@ mod tools;
 mod versions;
 mod webhooks;
 
-// The example crate in `tests/outside` is compiled into this program, so its tests need no build of their own.
-// `.ci/package` compiles it against the packaged crate.
+// The example crate in `tests/outside` is compiled into this test binary under its own crate name, so its tests need no
+// separate build. `.ci/package` compiles it against the packaged crate.
 #[cfg(feature = "proptest")]
 extern crate self as outside;
 #[cfg(feature = "proptest")]
@@ -70,7 +70,7 @@ mod outside_tests;
 #[cfg(feature = "proptest")]
 pub use outside_library::*;
 
-/// The command's allocator, with which simulations are faster.
+/// Use the same allocator as the `rollproof` binary, because it makes simulations faster.
 #[cfg(feature = "cli")]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -1,5 +1,4 @@
-//! How workload settings affect scheduling and drains: multiple node pools, bare pods, Jobs, emptyDir data and local
-//! volumes.
+//! How workload settings affect scheduling and drains: node pools, bare pods, Jobs, emptyDir data and local volumes.
 
 use rollproof::prove::checks::all;
 use rollproof::scenario::{Scenario, resolved, schema};
@@ -40,7 +39,6 @@ tail = \"10s\"
     try_parse("manifests.toml", &format!("{head}{apps}"), overrides).map_err(|refused| refused.to_string())
 }
 
-/// Overrides for a kOps upgrade that replaces the workers one at a time.
 const KOPS_WORKER_UPGRADE_OVERRIDES: [&str; 2] =
     ["cluster.version.to=\"1.29.5\"", "strategy={ name = \"kops\", instance_groups = \"workers\" }"];
 
@@ -160,9 +158,9 @@ fn kubectl_refuses_data_in_an_empty_dir_unless_it_may_delete_it() {
     assert!(why.contains("--delete-emptydir-data") && !why.contains("--force"), "{why}");
     let taken = run_drain("[app.cache]\nreplicas = 4\nlocal_data = true\n", ", delete_emptydir_data = true");
     assert_eq!(taken.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", taken.outcome.upgrade.blocker);
-    // DaemonSet pods are skipped before the check for local storage.
-    let agent = "[app.agent]\nkind = \"DaemonSet\"\nlocal_data = true\n";
-    assert_eq!(run_drain(agent, ", ignore_daemonsets = true").outcome.upgrade.result, UpgradeResult::Completed);
+    // kubectl skips DaemonSet pods before it checks for local storage, so their emptyDir does not stop the drain.
+    let daemon_set = "[app.agent]\nkind = \"DaemonSet\"\nlocal_data = true\n";
+    assert_eq!(run_drain(daemon_set, ", ignore_daemonsets = true").outcome.upgrade.result, UpgradeResult::Completed);
 }
 
 /// Source: kubernetes `job_controller.go` isPodFailed, DefaultJobPodFailureBackOff: a deleted pod counts as failed, and
@@ -182,8 +180,8 @@ fn job_replaces_an_evicted_pod_after_its_backoff() {
 fn bare_pods_stop_a_kubeadm_drain_without_force_but_not_kops() {
     let upgrade = |strategy: &str| {
         let strategy = format!("strategy={{ {strategy} }}");
-        let plan = three_pool_scenario(BARE_PODS_TOML, &["cluster.version.to=\"1.29.5\"", &strategy]);
-        (run(&plan, 1), all(&plan))
+        let scenario = three_pool_scenario(BARE_PODS_TOML, &["cluster.version.to=\"1.29.5\"", &strategy]);
+        (run(&scenario, 1), all(&scenario))
     };
     let (by_the_book, found) = upgrade("name = \"kubeadm\"");
     let why = by_the_book.upgrade.blocker.unwrap_or_default();
@@ -198,7 +196,8 @@ fn bare_pods_stop_a_kubeadm_drain_without_force_but_not_kops() {
     }
 }
 
-/// Bare pods have no controller to roll them out, so such a stage must fail instead of waiting forever.
+/// Bare pods have no controller to roll them out, so an upgrade plan's `rollout` stage must fail for them instead of
+/// waiting forever.
 #[test]
 fn a_rollout_stage_fails_for_bare_pods() {
     let ended = run_upgrade(BARE_PODS_TOML, "name = \"plan\", stage = [{ rollout = \"tool\" }]").outcome.upgrade;
@@ -334,12 +333,12 @@ fn one_volume_on_a_nodes_disk_keeps_all_pods_of_a_deployment_there() {
 #[test]
 fn local_volume_round_trips_and_is_flagged_by_static_checks() {
     let rules = |apps: &str, strategy: &str| {
-        let plan = three_pool_scenario(
+        let scenario = three_pool_scenario(
             apps,
             &["cluster.version.to=\"1.29.5\"", &format!("strategy={{ name = \"{strategy}\" }}")],
         );
-        assert_reads_back(&plan);
-        all(&plan)
+        assert_reads_back(&scenario);
+        all(&scenario)
             .into_iter()
             .filter(|finding| finding.rule == "volume-on-one-node")
             .map(|finding| finding.message)

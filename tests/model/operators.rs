@@ -1,5 +1,5 @@
-//! Tests replicated applications, their operators and their profiles (such as Kafka or PostgreSQL), from the manifests
-//! to the outcome of the upgrade.
+//! Tests replicated applications such as Kafka and PostgreSQL, their operators, and the profile files that describe
+//! their behaviour. The tests go from manifests to the outcome of the upgrade.
 
 use rollproof::import::{Imported, InputFiles, Options, import};
 use rollproof::scenario::Scenario;
@@ -14,7 +14,8 @@ fn nodes_yaml(count: u32) -> String {
     (1..=count).map(|index| flow_style_manifest("v1", "Node", &metadata(index), status)).collect()
 }
 
-/// Three replicas with a preStop sleep and a Service, and with these further fields in the container.
+/// Returns the manifests of a three-replica workload with a preStop sleep, and of its Service. `container_fields` is
+/// YAML to add to the container.
 fn workload_yaml(kind: &str, name: &str, container_fields: &str) -> String {
     let (metadata, labels) = (format!("name: {name}"), format!("{{app: {name}}}"));
     let hook = "lifecycle: {preStop: {sleep: {seconds: 15}}}";

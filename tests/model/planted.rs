@@ -1,5 +1,6 @@
-//! A deterministic property-based search over random scenarios finds each known flaw and shrinks it to a short
-//! scenario. The flaw must be the only cause: the scenario is refuted, and holds once the flaw is fixed.
+//! Tests that a deterministic property-based search over random scenarios finds each of a list of known
+//! misconfigurations, and shrinks it to a short scenario. That scenario must fail, and must pass once the
+//! misconfiguration is fixed.
 
 use proptest::test_runner::TestCaseError;
 use rollproof::api::cases::{Case, cases, cases_with_faults};
@@ -70,14 +71,13 @@ const PLANTED_FLAWS: &[PlantedFlaw] = &[
     },
 ];
 
-/// The `[app.web]` table of a scenario's TOML.
 fn web_table(toml: &str) -> &str {
     let from = toml.find("[app.web]").map_or("", |at| &toml[at..]);
     from.find("\n\n").map_or(from, |end| &from[..=end])
 }
 
-/// The property for which the search seeks a counterexample. It fails if the scenario has the flaw, is refuted, and
-/// holds once the flaw is fixed.
+/// Fails the property test if the generated scenario has the misconfiguration `flaw`, violates an invariant, and passes
+/// once `flaw` is fixed.
 fn fail_if_flaw_alone_refutes(flaw: &PlantedFlaw, case: &Case) -> Result<(), TestCaseError> {
     if !(flaw.is_present_in)(&case.toml()) || case.run()?.verdict != Verdict::Refuted {
         return Ok(());
@@ -144,11 +144,12 @@ fn a_property_that_holds_passes_all_its_cases() {
 fn shrinking_keeps_only_the_fault_that_breaks_quorum() {
     let search =
         Search::new("under-faults").cases(PROPERTY_TEST_CASE_COUNT).folder(env!("CARGO_TARGET_TMPDIR")).fewest_keys();
-    // With three control-plane nodes, an etcd member that stops while another is being replaced breaks quorum.
-    let breaks = |case: &Case| case.run().is_ok_and(|outcome| outcome.etcd.is_some_and(|etcd| etcd.quorum_breaks > 0));
+    // With three control-plane nodes, etcd loses quorum if one member stops while another is being replaced.
+    let loses_quorum =
+        |case: &Case| case.run().is_ok_and(|outcome| outcome.etcd.is_some_and(|etcd| etcd.quorum_breaks > 0));
     let found = search.find(&cases_with_faults(2), |case| {
         let sound = case.with(&["fault=[]", "objective.laws=['etcd-quorum']"])?;
-        match breaks(case) && !breaks(&sound) {
+        match loses_quorum(case) && !loses_quorum(&sound) {
             true => Err(TestCaseError::fail("a fault breaks the quorum")),
             false => Ok(()),
         }

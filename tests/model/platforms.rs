@@ -197,12 +197,15 @@ fn a_custom_worker_plan_passes_on_a_managed_control_plane_across_versions() {
 
 #[test]
 fn the_eksctl_timeout_covers_the_whole_node_group() {
-    let result = |timeout: &str| {
+    let result_with_timeout = |timeout: &str| {
         let timeout = format!("strategy.drain_timeout={timeout}");
         run(&load("eksctl", &concat_overrides(&UNEVEN_ZONE_OVERRIDES, &["app.web.spread=hosts", &timeout])), 1)
             .upgrade
             .result
     };
-    // Each of the seven drains takes at least the 10 s of the preStop hook.
-    assert_eq!([result("50s"), result("5m")], [UpgradeResult::Failed, UpgradeResult::Completed]);
+    // Each of the seven drains takes at least the 10 s preStop hook, so a 50 s timeout for the group is too short.
+    assert_eq!(
+        [result_with_timeout("50s"), result_with_timeout("5m")],
+        [UpgradeResult::Failed, UpgradeResult::Completed]
+    );
 }

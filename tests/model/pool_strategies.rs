@@ -3,7 +3,7 @@
 use rollproof::scenario::{Scenario, ScenarioError, parse, resolved};
 use rollproof::sim::outcome::UpgradeResult;
 
-/// The TOML of a scenario with two pools of three nodes. `pool_settings` is further TOML for pool `b`.
+/// Returns the TOML of a scenario with two three-node pools, `a` and `b`. `pool_settings` is appended to pool `b`.
 fn scenario_text(strategy: &str, pool_settings: &str) -> String {
     format!(
         "schema = 1\ncluster.version = {{ from = \"1.33.4\", to = \"1.34.0\" }}\nstrategy = {{ {strategy} }}\n\

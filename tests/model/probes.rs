@@ -14,9 +14,9 @@ use rollproof::world::store::ApiError;
 
 use crate::common::{finished, load, parse, run_traced, trace_of};
 
-/// When the fault of these scenarios is injected, in seconds.
+/// When the scenarios in this file inject their fault, in seconds.
 const FAULT_TIME_S: f64 = 20.0;
-/// The measuring script's sleep between two etcd puts, in seconds.
+/// The pause between two etcd puts, in seconds. It matches the script that measured the real cluster.
 const PUT_INTERVAL_S: f64 = 0.020;
 
 /// A control plane of `members` nodes whose etcd leader gets `signal`, with one put to each member every 20 ms.
@@ -60,12 +60,11 @@ lasting = "never"
     parse("leader-stops", &text, &[])
 }
 
-/// The etcd version of the measured cluster, which has no pre-vote.
+/// The etcd version of the real cluster that was measured. It does not use pre-vote by default.
 const ETCD_VERSION_WITHOUT_PRE_VOTE: &str = r#"version = { from = "3.4.23", to = "3.4.23" }"#;
 /// An etcd version with pre-vote, the default since 3.5.
 const ETCD_VERSION_WITH_PRE_VOTE: &str = r#"version = { from = "3.5.16", to = "3.5.16" }"#;
 
-/// The probe results of the etcd members that were not stopped.
 fn surviving_member_probes(scenario: &Scenario, seed: u64) -> Vec<ProbeFigures> {
     let (outcome, trace) = run_traced(scenario, seed);
     let stopped = first_stopped_etcd_member(&trace);
@@ -74,7 +73,6 @@ fn surviving_member_probes(scenario: &Scenario, seed: u64) -> Vec<ProbeFigures> 
     survive.map(|(_, figures)| figures.clone()).collect()
 }
 
-/// The first etcd member that stopped.
 fn first_stopped_etcd_member(trace: &Trace) -> MasterId {
     let stop = |fact: &Fact| match *fact {
         Fact::MemberStopped { member } => Some(member),
@@ -97,9 +95,13 @@ fn etcd_puts_sent_during_an_election_fail_after_seven_seconds() {
             let [first, last] = figures.failed_sent_s.expect("some fail");
             assert!(first - FAULT_TIME_S < PUT_INTERVAL_S + 0.003, "seed {seed}: the first from {first}");
             assert!((7.0..7.02).contains(&figures.fail_after_s), "seed {seed}: after {}", figures.fail_after_s);
-            // Every put between the first and the last failure fails too.
-            let span = (last - first) / (PUT_INTERVAL_S + 0.0015);
-            assert!((span + 1.0 - figures.failed as f64).abs() < 2.5, "seed {seed}: {} over {span}", figures.failed);
+            // Every put between the first and the last failed put also fails, so that interval gives their number.
+            let intervals_between_failures = (last - first) / (PUT_INTERVAL_S + 0.0015);
+            assert!(
+                (intervals_between_failures + 1.0 - figures.failed as f64).abs() < 2.5,
+                "seed {seed}: {} over {intervals_between_failures}",
+                figures.failed
+            );
             assert_eq!(figures.sent, figures.ok + figures.failed + figures.in_flight, "seed {seed}");
             all.push((figures.failed as f64, last - FAULT_TIME_S));
         }
@@ -209,7 +211,7 @@ fn election_time_quantiles_match_an_independent_raft_simulation() {
     }
 }
 
-/// Runs the measured cluster with API writes through its load balancer, while one API server crashes permanently.
+/// Simulates a client that writes to the API through HAProxy while one API server crashes permanently.
 fn run_api_server_crash(extra_overrides: &[&str]) -> (Outcome, Trace) {
     let text = format!(
         r#"
@@ -255,8 +257,8 @@ fn failed_writes(trace: &Trace) -> Vec<(f64, f64, ApiError)> {
     all
 }
 
-// Measured: every third write fails, which is every 0.155 s at one write per 0.0516 s, each after three retries of one
-// second. That lasts from the crash until two health checks, 2 s apart, have failed.
+// On a real cluster, every third write failed (one every 0.155 s, at one write per 0.0516 s), each after three retries
+// of one second. The failures lasted from the crash until two health checks, 2 s apart, had failed.
 #[test]
 fn haproxy_fails_every_third_write_until_it_detects_a_stopped_api_server() {
     let (outcome, trace) = run_api_server_crash(&[]);
@@ -281,10 +283,10 @@ fn probe_at_its_in_flight_limit_waits_for_a_request_to_end() {
     let (free, _) = run_api_server_crash(&[]);
     let (tied, trace) = run_api_server_crash(&["probe.writes.in_flight_max=1"]);
     let sent = |outcome: &Outcome| outcome.probes["writes"]["load-balancer"].sent;
-    // With one request in flight at a time, each refused write blocks the probe for three seconds.
-    let held = failed_writes(&trace).len() as f64 * 3.0;
-    assert!(held >= 3.0);
-    let expected = sent(&free) as f64 - held / 0.0516;
+    // The probe has one request in flight at a time, so each refused write blocks it for three seconds of retries.
+    let blocked_secs = failed_writes(&trace).len() as f64 * 3.0;
+    assert!(blocked_secs >= 3.0);
+    let expected = sent(&free) as f64 - blocked_secs / 0.0516;
     assert!((sent(&tied) as f64 - expected).abs() < 5.0, "{} of {}, expected {expected}", sent(&tied), sent(&free));
 }
 

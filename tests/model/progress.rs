@@ -1,4 +1,4 @@
-//! Tests of the progress updates of a proof.
+//! Tests the progress callbacks that `prove` makes while it runs.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -11,7 +11,8 @@ use crate::common::exec_options;
 
 #[test]
 fn each_proof_stage_reports_its_name_and_counts_up_to_its_total() {
-    let plan = Scenario::builder("told").version("1.14.10", "1.15.7").strategy("kops-1.15").build().expect("a plan");
+    let scenario =
+        Scenario::builder("told").version("1.14.10", "1.15.7").strategy("kops-1.15").build().expect("a plan");
     let kinds = ask::kinds(&["etcd-member-stop".to_owned()]).expect("it is known");
     let laws = Some(vec!["version-skew"]);
     let ask = ProveOptions {
@@ -28,7 +29,7 @@ fn each_proof_stage_reports_its_name_and_counts_up_to_its_total() {
     let told = |name: &str, done, of| {
         heard.lock().expect("nobody panics").entry(name.to_owned()).or_default().push((done, of));
     };
-    let proof = prove(&plan, &ask, &mut ExecOptions { progress: &told, ..exec_options(2) });
+    let proof = prove(&scenario, &ask, &mut ExecOptions { progress: &told, ..exec_options(2) });
     let proof = proof.expect("a proof");
     let runs: u64 = proof.stages.iter().map(|stage| stage.tally.runs).sum();
     assert_eq!(proof.finding, format!("no invariant was violated in {runs} runs with up to 2 injected faults"));
@@ -39,7 +40,8 @@ fn each_proof_stage_reports_its_name_and_counts_up_to_its_total() {
     for (name, told) in &heard {
         assert!(told.is_sorted(), "{name} never goes back: {told:?}");
     }
-    // The progress bar shows this number as the total of a sampling stage. `cli::output::stages` tests that.
+    // A sampling stage must report as its total the number of passing seeds after which the sequential test stops. The
+    // progress bar shows that total, which `cli::output::stages` tests.
     let test = RateTest { bound: ask.bound, risk: 1.0 - ask.confidence };
     let needed =
         (0..90).find(|&runs| test.decide(TrialCounts { failed: 0, runs }).is_some()).expect("fewer seeds suffice");

@@ -1,4 +1,5 @@
-//! Tests that every published report in the fidelity catalog is described, loads and can fail.
+//! Tests the publicly documented incidents and measurements that `rollproof fidelity` reproduces: each has a
+//! description, its scenarios load, and its check can fail.
 
 use rollproof::fidelity::public::{PUBLIC, PublishedVariant, RunFigures};
 

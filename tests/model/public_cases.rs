@@ -85,7 +85,8 @@ fn partition_flaps_nodes_only_with_a_long_lease_and_a_short_grace_period() {
     assert_matches_public_report("client-cut", 4);
 }
 
-/// Known difference from the public report: kube-proxy updates faster in the model, for an unknown reason.
+/// The simulation differs from the published measurement in one known way: its kube-proxy updates faster, for an
+/// unknown reason.
 #[test]
 fn a_drain_without_a_hook_loses_requests_while_endpoints_propagate() {
     let judged = run_case("drain-no-prestop", 8);

@@ -1,4 +1,5 @@
-//! How proofs classify harm as a flaw or a residual risk, and estimate its probability.
+//! Tests how a proof decides whether harm under a fault is a flaw of the upgrade plan or a risk that no plan avoids,
+//! and how it estimates the probability of harm.
 
 use rollproof::prove::advise::{AdviseOptions, advise};
 use rollproof::prove::certificate::{CertificateFile, CertifiedRisks};
@@ -21,8 +22,8 @@ fn proof_request_for_fault_kind(kind: &str) -> ProveOptions {
     ProveOptions { kinds, bound: 0.2, statics: false, ..ProveOptions::default() }
 }
 
-fn run_proof(plan: &Scenario, request: &ProveOptions) -> Proof {
-    prove(plan, request, &mut exec_options(2)).unwrap_or_else(|failed| panic!("{failed}"))
+fn run_proof(scenario: &Scenario, request: &ProveOptions) -> Proof {
+    prove(scenario, request, &mut exec_options(2)).unwrap_or_else(|failed| panic!("{failed}"))
 }
 
 #[test]
@@ -77,9 +78,9 @@ fn loss_caused_by_a_drain_is_never_a_residual_risk_even_after_a_control_plane_su
 
 #[test]
 fn an_api_outage_is_not_classified_as_a_residual_failover_risk() {
-    let plan =
+    let scenario =
         fault_tolerant_scenario("kops", &["cluster.control_plane={replicas=1}", "objective.quorum_breaks='any'"]);
-    let proof = run_proof(&plan, &proof_request_for_fault_kind("memory-kill"));
+    let proof = run_proof(&scenario, &proof_request_for_fault_kind("memory-kill"));
     assert!(proof.risks.flaws.iter().any(|flaw| flaw.id == "time-at-risk/web"), "{:#?}", proof.risks);
 }
 
@@ -112,10 +113,10 @@ fn estimated_chance_of_harm_agrees_with_random_runs_at_a_high_failure_rate() {
 #[test]
 fn advice_with_one_fault_adds_control_plane_nodes() {
     let text = "schema = 1\ncluster.version = { from = '1.35.4', to = '1.36.2' }\nstrategy.name = 'kops'\n";
-    let plan = parse("three.toml", text, &[]);
+    let scenario = parse("three.toml", text, &[]);
     let mut question = AdviseOptions::default();
     (question.seeds, question.faults) = (4, 1);
-    let advice = advise(&plan, &question, &mut exec_options(2)).unwrap();
+    let advice = advise(&scenario, &question, &mut exec_options(2)).unwrap();
     let changes: Vec<_> = advice.changes.iter().map(|change| (&*change.path, &*change.value)).collect();
     assert_eq!((advice.verdict, changes), (Verdict::Holds, vec![("cluster.control_plane.replicas", "5")]));
 }
@@ -123,8 +124,9 @@ fn advice_with_one_fault_adds_control_plane_nodes() {
 #[test]
 fn kubelets_stuck_on_a_failed_api_server_are_blamed_on_the_load_balancer() {
     let sets = ["cluster.control_plane.load_balancer='elb-classic'", "cluster.version={from='1.34.3',to='1.35.1'}"];
-    let plan = fault_tolerant_scenario("kubeadm", &sets);
-    let proof = run_proof(&plan, &ProveOptions { bound: 0.01, ..proof_request_for_fault_kind("etcd-corrupt-data") });
+    let scenario = fault_tolerant_scenario("kubeadm", &sets);
+    let proof =
+        run_proof(&scenario, &ProveOptions { bound: 0.01, ..proof_request_for_fault_kind("etcd-corrupt-data") });
     let flaw = &proof.risks.flaws[0];
     assert_eq!((&*flaw.id, flaw.cause), ("total-outage/web/control-plane", Some("stranded-kubelets")));
     let fix = flaw.fix.as_ref().unwrap();

@@ -276,7 +276,7 @@ fn one_dead_node_halts_a_daemon_sets_rollout() {
     assert_eq!(pod_names(&story, "created").len(), 0);
 }
 
-/// Drains that were measured on GKE. Source: one author's table of single runs; see
+/// Compares simulated drain times with times measured on GKE. Source: a published table with one run per case; see
 /// `scenarios/public/drain-table.toml`.
 #[test]
 fn drains_match_the_published_gke_measurements() {
@@ -367,13 +367,14 @@ tolerate_all = true
 host_network = true
 readiness = { period = \"2s\" }
 ";
-    let plan = "strategy={ name = \"plan\", start = \"1m\", stage = [{ rollout = \"proxy\" }, { rollout = \"dns\" }] }";
-    let good = finished(&scenario_with_apps(apps, &[plan]), 1, true);
+    let scenario =
+        "strategy={ name = \"plan\", start = \"1m\", stage = [{ rollout = \"proxy\" }, { rollout = \"dns\" }] }";
+    let good = finished(&scenario_with_apps(apps, &[scenario]), 1, true);
     assert_eq!(good.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", good.outcome.upgrade.blocker);
     let (proxies, dns) = (pod_events(&good, "proxy"), pod_events(&good, "dns"));
     assert_eq!(pod_names(&proxies, "gone").len(), 7, "three masters, three workers, one of the clients'");
     assert!(event_times(&proxies, "gone").last() < event_times(&dns, "created").first(), "one after the other");
-    let bad = run(&scenario_with_apps(apps, &[plan, "app.dns.rollout.image=\"never-ready\""]), 1);
+    let bad = run(&scenario_with_apps(apps, &[scenario, "app.dns.rollout.image=\"never-ready\""]), 1);
     assert_eq!(bad.upgrade.result, UpgradeResult::Failed, "{:?}", bad.upgrade.blocker);
     assert!(bad.upgrade.blocker.unwrap_or_default().contains("progress deadline"));
 }

@@ -12,7 +12,7 @@ use rollproof::world::store::{ApiError, Component, Endpoint, NodeReady};
 
 use crate::common::{owned_strings, run_traced};
 
-/// When the first fault of these scenarios is injected, in seconds.
+/// When the scenarios in this file inject their first fault, in seconds.
 const FAULT_TIME_S: f64 = 60.0;
 /// The request rate of the workload's clients, per second.
 const REQUESTS_PER_SEC: f64 = 100.0;
@@ -86,12 +86,10 @@ impl TracedRun {
         self.trace.records.iter().filter(of_interest).map(|record| record.at.secs_f64() - FAULT_TIME_S)
     }
 
-    /// The time of the first matching trace event at or after the first fault, relative to that fault.
     fn first_event_secs_after_fault(&self, wanted: impl Fn(&Fact) -> bool) -> Option<f64> {
         self.event_times(wanted).find(|at| *at >= 0.0)
     }
 
-    /// The first `web` pod whose deletion was requested.
     fn first_deleted_pod(&self) -> rollproof::world::ids::PodId {
         let asked = |record: &Record| match record.fact {
             Fact::PodDeleting { pod } if self.trace.names.pods[pod].starts_with("web-") => Some(pod),
@@ -163,14 +161,15 @@ fn a_killed_etcd_leader_blocks_writes_for_an_election() {
     let scenario = parse_scenario(&cluster_toml(25, &kill), &["limits.horizon=\"70s\""], None);
     let mut gaps = Vec::new();
     for seed in 1..=60 {
-        let story = TracedRun::simulate(&scenario, seed);
+        let traced = TracedRun::simulate(&scenario, seed);
         let again = |fact: &Fact| matches!(fact, Fact::ApiServes { answering: 1.., .. });
-        let led =
-            story.first_event_secs_after_fault(|fact| matches!(fact, Fact::MemberLeads { .. })).expect("another leads");
-        let gap = story.event_times(again).find(|at| *at >= led).expect("the API answers again");
-        let etcd = story.outcome.etcd.expect("etcd is observable");
+        let led = traced
+            .first_event_secs_after_fault(|fact| matches!(fact, Fact::MemberLeads { .. }))
+            .expect("another leads");
+        let gap = traced.event_times(again).find(|at| *at >= led).expect("the API answers again");
+        let etcd = traced.outcome.etcd.expect("etcd is observable");
         assert_eq!((etcd.quorum_breaks, etcd.min_members), (0, 2), "no majority is lost with one of three");
-        assert!((etcd.no_leader_s - led).abs() < 1e-6 && story.outcome.api.unavailable_s >= etcd.no_leader_s);
+        assert!((etcd.no_leader_s - led).abs() < 1e-6 && traced.outcome.api.unavailable_s >= etcd.no_leader_s);
         gaps.push(gap);
     }
     assert_within(&gaps, 0.85, 2.1);
@@ -186,14 +185,16 @@ fn in_flight_write_hangs_for_seven_seconds_when_the_etcd_leader_is_killed() {
         fault_table("etcd-member-stop", "etcd-leader", "60s", "lasting = \"never\""),
     ];
     let scenario = parse_scenario(&cluster_toml(25, &faults.concat()), &["limits.horizon=\"75s\""], None);
-    let mut hung = Vec::new();
+    let mut failure_times = Vec::new();
     for seed in 1..=60 {
-        let story = TracedRun::simulate(&scenario, seed);
-        hung.extend(story.event_times(|fact| matches!(fact, Fact::ApiFailed { error: ApiError::Unavailable })));
+        let traced = TracedRun::simulate(&scenario, seed);
+        failure_times
+            .extend(traced.event_times(|fact| matches!(fact, Fact::ApiFailed { error: ApiError::Unavailable })));
     }
-    // No write times out early, and none that was sent after the election hangs.
-    assert_within(&hung, 6.97, 9.2);
-    assert!(hung.iter().filter(|at| **at < 7.2).count() >= 5, "{hung:?}");
+    // Every write that hangs fails between 6.97 and 9.2 s after the fault: none times out early, and none sent after
+    // the election hangs.
+    assert_within(&failure_times, 6.97, 9.2);
+    assert!(failure_times.iter().filter(|at| **at < 7.2).count() >= 5, "{failure_times:?}");
 }
 
 /// Source: etcd `server/embed/etcd.go` Close: client streams get up to 7 s, and only then is leadership transferred.
@@ -202,18 +203,20 @@ fn etcd_leader_stops_serving_on_sigterm_and_then_transfers_leadership() {
     let stop = fault_table("etcd-member-stop", "etcd-leader", "60s", "signal = \"term\"\nlasting = \"9s\"");
     let scenario = parse_scenario(&cluster_toml(25, &stop), &["limits.horizon=\"90s\""], None);
     for seed in 1..=20 {
-        let story = TracedRun::simulate(&scenario, seed);
-        let etcd = story.outcome.etcd.as_ref().expect("etcd is observable");
-        assert!(etcd.no_leader_s < 0.1 && story.outcome.api.longest_gap_s < 0.1, "seed {seed}: {etcd:?}");
-        let led =
-            story.first_event_secs_after_fault(|fact| matches!(fact, Fact::MemberLeads { .. })).expect("another leads");
-        let two =
-            story.first_event_secs_after_fault(|fact| matches!(fact, Fact::ApiServes { answering: 2, in_rotation: 3 }));
+        let traced = TracedRun::simulate(&scenario, seed);
+        let etcd = traced.outcome.etcd.as_ref().expect("etcd is observable");
+        assert!(etcd.no_leader_s < 0.1 && traced.outcome.api.longest_gap_s < 0.1, "seed {seed}: {etcd:?}");
+        let led = traced
+            .first_event_secs_after_fault(|fact| matches!(fact, Fact::MemberLeads { .. }))
+            .expect("another leads");
+        let two = traced
+            .first_event_secs_after_fault(|fact| matches!(fact, Fact::ApiServes { answering: 2, in_rotation: 3 }));
         let stopped =
-            story.first_event_secs_after_fault(|fact| matches!(fact, Fact::MemberStopped { .. })).expect("it stops");
+            traced.first_event_secs_after_fault(|fact| matches!(fact, Fact::MemberStopped { .. })).expect("it stops");
         assert_eq!(two, Some(0.0), "its own API server is without etcd at once, seed {seed}");
         assert_within(&[led, stopped], 7.0, 8.2);
-        let three = story.event_times(|fact| matches!(fact, Fact::ApiServes { answering: 3, .. })).find(|at| *at > 0.0);
+        let three =
+            traced.event_times(|fact| matches!(fact, Fact::ApiServes { answering: 3, .. })).find(|at| *at > 0.0);
         assert!(three.is_some_and(|at| (9.0..12.0).contains(&at)), "seed {seed}: {three:?}");
     }
 }
@@ -229,23 +232,24 @@ fn a_killed_controller_manager_freezes_endpoints_and_replacements_until_another_
     let scenario = parse_scenario(&cluster_toml(20, &faults.concat()), &["limits.horizon=\"130s\""], None);
     let (mut frozen, mut refusals) = (Vec::new(), 0);
     for seed in 1..=30 {
-        let story = TracedRun::simulate(&scenario, seed);
-        let pod = story.first_deleted_pod();
+        let traced = TracedRun::simulate(&scenario, seed);
+        let pod = traced.first_deleted_pod();
         let manager = |fact: &Fact| matches!(fact, Fact::LeaseTaken { component: Component::ControllerManager, .. });
-        let leads = story.first_event_secs_after_fault(manager).expect("another leads");
+        let leads = traced.first_event_secs_after_fault(manager).expect("another leads");
         let left = |fact: &Fact| matches!(fact, Fact::EndpointSet { pod: of, endpoint } if *of == pod && *endpoint != Endpoint::Ready);
-        let left = story.first_event_secs_after_fault(left).expect("it leaves the endpoints");
-        let created =
-            story.first_event_secs_after_fault(|fact| matches!(fact, Fact::PodCreated { .. })).expect("it is replaced");
+        let left = traced.first_event_secs_after_fault(left).expect("it leaves the endpoints");
+        let created = traced
+            .first_event_secs_after_fault(|fact| matches!(fact, Fact::PodCreated { .. }))
+            .expect("it is replaced");
         assert!(left > leads && created > leads, "seed {seed}: caches are filled first");
         assert_within(&[left - leads, created - leads], 0.0, 10.0);
         frozen.push(leads);
-        // The pod's process exits immediately. Connections are refused while its sandbox exists, and black-holed
-        // afterwards.
+        // The deleted pod's process exits immediately. Connections to it are refused while its sandbox exists, and
+        // black-holed afterwards.
         let (refused, silent) = (LossCause::Refused, LossCause::BlackHole);
-        refusals += story.requests_lost_until(left, refused);
+        refusals += traced.requests_lost_until(left, refused);
         let lost =
-            (story.requests_lost_until(left + 0.5, refused) + story.requests_lost_until(left + 0.5, silent)) as f64;
+            (traced.requests_lost_until(left + 0.5, refused) + traced.requests_lost_until(left + 0.5, silent)) as f64;
         let share = lost / (left * REQUESTS_PER_SEC / WEB_POD_COUNT);
         assert!((0.7..1.4).contains(&share), "seed {seed}: {lost} lost in {left} s");
     }
@@ -268,12 +272,12 @@ fn stale_routing_secs_per_seed(minor_version: u32, with_pod_churn: bool) -> Vec<
             &["limits.horizon=\"100s\""],
             None,
         );
-        let story = TracedRun::simulate(&scenario, seed);
-        let pod = story.first_deleted_pod();
-        let exits = story
+        let traced = TracedRun::simulate(&scenario, seed);
+        let pod = traced.first_deleted_pod();
+        let exits = traced
             .first_event_secs_after_fault(|fact| matches!(fact, Fact::PodExited { pod: of } if *of == pod))
             .expect("it exits");
-        story.proxy_rules_updated_at(pod) - exits
+        traced.proxy_rules_updated_at(pod) - exits
     };
     (1..=30).map(window).collect()
 }
@@ -288,7 +292,7 @@ fn endpoint_removal_takes_100_ms_and_up_to_a_second_under_churn() {
     assert_within(&churned, 0.02, 1.5);
     assert!((0.4..0.9).contains(&mean(&churned)), "{}", mean(&churned));
     assert!(churned.iter().any(|window| *window > 0.9), "{churned:?}");
-    // Before 1.20, kube-proxy had no minimum sync period.
+    // Before 1.20, kube-proxy had no minimum sync period, so it stays fast even while other pods are being deleted.
     assert!(mean(&stale_routing_secs_per_seed(19, true)) < 0.3);
 }
 
@@ -302,20 +306,20 @@ fn powered_off_node_black_holes_its_share_until_it_is_marked_unknown() {
         let scenario = parse_scenario(&cluster_toml(minor, &off), &[], None);
         let mut windows = Vec::new();
         for seed in 1..=15 {
-            let story = TracedRun::simulate(&scenario, seed);
+            let traced = TracedRun::simulate(&scenario, seed);
             let silent = |record: &Record| match record.fact {
                 Fact::PodSilent { pod } if record.at.secs_f64() >= FAULT_TIME_S => Some(pod),
                 _ => None,
             };
-            let pod = story.trace.records.iter().find_map(silent).expect("its pod falls silent");
-            let window = story.proxy_rules_updated_at(pod);
+            let pod = traced.trace.records.iter().find_map(silent).expect("its pod falls silent");
+            let window = traced.proxy_rules_updated_at(pod);
             let share =
-                story.requests_lost_until(window + 0.01, LossCause::BlackHole) as f64 / (window * REQUESTS_PER_SEC);
+                traced.requests_lost_until(window + 0.01, LossCause::BlackHole) as f64 / (window * REQUESTS_PER_SEC);
             assert!((0.9..1.3).contains(&(share * WEB_POD_COUNT)), "1.{minor}, seed {seed}: a share of {share}");
-            assert_eq!(story.outcome.requests.by_cause.len(), 1, "all of them time out");
-            // For two more minutes, reused source ports hit the conntrack entries of unanswered SYNs
-            // (nf_conntrack_tcp_timeout_syn_sent).
-            let last = story.event_times(|fact| matches!(fact, Fact::RequestsLost { .. })).last().expect("lost");
+            assert_eq!(traced.outcome.requests.by_cause.len(), 1, "all of them time out");
+            // Requests can still be lost for two more minutes, when a reused source port matches the conntrack entry of
+            // an unanswered SYN (nf_conntrack_tcp_timeout_syn_sent).
+            let last = traced.event_times(|fact| matches!(fact, Fact::RequestsLost { .. })).last().expect("lost");
             assert!(last < window + 120.5, "1.{minor}, seed {seed}: the last is lost at {last}");
             windows.push(window);
         }
@@ -330,9 +334,9 @@ fn a_single_control_plane_node_is_gone_for_minutes_when_it_is_replaced() {
     let overrides = ["cluster.control_plane.replicas=1", "strategy.start=\"1m\"", "limits.horizon=\"2h\""];
     let scenario = parse_scenario(&cluster_toml(25, ""), &overrides, None);
     for seed in 1..=10 {
-        let story = TracedRun::simulate(&scenario, seed);
-        assert_eq!(story.outcome.upgrade.result, UpgradeResult::Completed, "seed {seed}");
-        let (gone, etcd) = (story.outcome.api.longest_gap_s, story.outcome.etcd.expect("etcd is observable"));
+        let traced = TracedRun::simulate(&scenario, seed);
+        assert_eq!(traced.outcome.upgrade.result, UpgradeResult::Completed, "seed {seed}");
+        let (gone, etcd) = (traced.outcome.api.longest_gap_s, traced.outcome.etcd.expect("etcd is observable"));
         assert!((90.0..900.0).contains(&gone), "seed {seed}: {gone}");
         assert!(etcd.quorum_breaks == 1 && etcd.quorum_lost_s > 60.0, "seed {seed}: {etcd:?}");
     }
@@ -364,8 +368,7 @@ fn pdb_that_requires_the_only_replica_blocks_the_drain() {
 /// Overrides for enough client nodes that some kube-proxy is connected to the failing control-plane node.
 const MANY_CLIENT_NODES_OVERRIDES: [&str; 2] = ["node_pool.clients.count=9", "limits.horizon=\"30m\""];
 
-/// For each seed, when the last kube-proxy removed a pod that was deleted one minute after the given control-plane
-/// fault.
+/// For each seed, when the last kube-proxy dropped a pod that was deleted one minute after a control-plane fault.
 fn last_proxy_update_times(minor: u32, control_plane_fault: &str) -> Vec<f64> {
     let delete = fault_table("pod-delete", "web-0", "2m", "");
     let scenario = parse_scenario(
@@ -375,8 +378,8 @@ fn last_proxy_update_times(minor: u32, control_plane_fault: &str) -> Vec<f64> {
     );
     (1..=10)
         .map(|seed| {
-            let story = TracedRun::simulate(&scenario, seed);
-            story.proxy_rules_updated_at(story.first_deleted_pod())
+            let traced = TracedRun::simulate(&scenario, seed);
+            traced.proxy_rules_updated_at(traced.first_deleted_pod())
         })
         .collect()
 }
@@ -391,9 +394,10 @@ fn dead_api_server_leaves_kube_proxy_stale_for_15_minutes_before_1_20() {
     assert!(stale.len() >= 7, "of nine proxies one at least is connected to one of three masters: {old:?}");
     assert_within(&stale, 924.6, 930.0);
     assert!(lucky.iter().all(|at| *at < 62.0), "{old:?}");
-    // HTTP/2 pings detect the dead API server after 45 s, before the pod is deleted at 60 s.
-    let new = last_proxy_update_times(20, &silent);
-    assert_within(&new, 45.0, 62.0);
+    // From 1.20, kube-proxy's HTTP/2 pings detect the dead API server after 45 s, so it has reconnected when the pod is
+    // deleted at 60 s.
+    let with_pings = last_proxy_update_times(20, &silent);
+    assert_within(&with_pings, 45.0, 62.0);
 }
 
 /// Source: kubernetes `staging/src/k8s.io/apiserver`: the kernel closes the connections of a process that exits, and
@@ -406,18 +410,18 @@ fn clients_of_a_crashed_api_server_reconnect_within_seconds() {
         let scenario =
             parse_scenario(&cluster_toml(minor, &(crash.clone() + &delete)), &MANY_CLIENT_NODES_OVERRIDES, None);
         for seed in 1..=10 {
-            let story = TracedRun::simulate(&scenario, seed);
-            let follow = story.proxy_rules_updated_at(story.first_deleted_pod());
+            let traced = TracedRun::simulate(&scenario, seed);
+            let follow = traced.proxy_rules_updated_at(traced.first_deleted_pod());
             assert!((15.0..25.0).contains(&follow), "1.{minor}, seed {seed}: {follow}");
-            // Control-plane nodes are not checked, because their kubelets use only the local API server.
-            let unknown = [story.node_unknown_periods("workers-"), story.node_unknown_periods("clients-")].concat();
+            // No worker or client node may become Unknown. Control-plane nodes are not checked, because their kubelets
+            // use only the local API server.
+            let unknown = [traced.node_unknown_periods("workers-"), traced.node_unknown_periods("clients-")].concat();
             assert!(unknown.is_empty(), "1.{minor}, seed {seed}: {unknown:?}");
         }
     }
 }
 
-/// How many workers became Unknown, over ten seeds, after a control-plane node lost power, and when the last one
-/// recovered.
+/// How many workers became Unknown over ten seeds after a control-plane node lost power, and when the last recovered.
 fn unknown_workers_and_recovery_time(minor_version: u32) -> (usize, f64) {
     let silent = fault_table("node-power-off", "master-1", "60s", "lasting = \"never\"");
     let overrides = ["node_pool.workers.count=20", "limits.horizon=\"10m\""];
@@ -433,12 +437,18 @@ fn unknown_workers_and_recovery_time(minor_version: u32) -> (usize, f64) {
 #[test]
 fn dead_api_server_makes_nodes_unknown_if_pings_outlast_the_grace_period() {
     let (old, old_until) = unknown_workers_and_recovery_time(14);
-    let (pings, pings_until) = unknown_workers_and_recovery_time(25);
+    let (unknown_with_pings, pings_until) = unknown_workers_and_recovery_time(25);
     let (grace, grace_until) = unknown_workers_and_recovery_time(32);
-    // About a third of the 200 workers (20 on each of ten seeds) were connected to the failed node.
-    assert!((40..100).contains(&pings), "{pings} nodes Unknown with pings alone");
-    assert!(old * 2 < pings, "{old} nodes Unknown whose heartbeats close connections, {pings} with pings");
-    assert!(grace * 4 < pings * 3, "{grace} nodes Unknown with a grace of 50 s, {pings} with 40 s");
+    // About a third of the 200 workers (20 on each of ten seeds) used the failed API server and become Unknown.
+    assert!((40..100).contains(&unknown_with_pings), "{unknown_with_pings} nodes Unknown with pings alone");
+    assert!(
+        old * 2 < unknown_with_pings,
+        "{old} nodes Unknown whose heartbeats close connections, {unknown_with_pings} with pings"
+    );
+    assert!(
+        grace * 4 < unknown_with_pings * 3,
+        "{grace} nodes Unknown with a grace of 50 s, {unknown_with_pings} with 40 s"
+    );
     for until in [old_until, pings_until, grace_until] {
         assert!(until < 120.0, "a node came back {until} s after the master had gone");
     }
@@ -450,8 +460,8 @@ fn powered_off_node_becomes_ready_again_after_recovery() {
     let off = fault_table("node-power-off", "workers-2", "60s", "lasting = \"2m\"");
     let scenario = parse_scenario(&cluster_toml(25, &off), &["limits.horizon=\"20m\""], None);
     for seed in 1..=10 {
-        let story = TracedRun::simulate(&scenario, seed);
-        let dark = story.node_unknown_periods("workers-");
+        let traced = TracedRun::simulate(&scenario, seed);
+        let dark = traced.node_unknown_periods("workers-");
         assert_eq!(dark.len(), 1, "seed {seed}: {dark:?}");
         assert!(dark[0].2 > 120.0 && dark[0].2 < Span::mins(10).as_secs_f64(), "seed {seed}: {dark:?}");
     }

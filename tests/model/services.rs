@@ -1,5 +1,4 @@
-//! When many Services change at once, the controller's rate limit of 20 writes per second delays their endpoint
-//! updates.
+//! When many Services change at once, the controller's limit of 20 writes per second delays their endpoint updates.
 
 use rollproof::scenario::Scenario;
 use rollproof::sim::outcome::Verdict;
@@ -24,8 +23,8 @@ fn scenario_with_120_services(pre_stop: &str) -> Scenario {
     parse("services.toml", &text, &[])
 }
 
-/// The EndpointSlice controller queues Services, not writes, and writes a Service's latest state when it is dequeued.
-/// One pass over the queue therefore covers all changes.
+/// The EndpointSlice controller's queue holds Services, and it writes a Service's latest endpoints when it dequeues it.
+/// So one pass over the queue covers all pod changes, however many there are.
 #[test]
 fn prestop_must_outlast_one_round_of_endpoint_updates_but_not_two() {
     for seed in 1..=2 {

@@ -7,21 +7,18 @@ use rollproof::sim::outcome::{UpgradeResult, Verdict};
 
 use crate::common::{load, load_with_strategy, run, scenario_names_on_disk};
 
-/// Seeds that each scenario runs with.
 const SEED_RANGE: std::ops::RangeInclusive<u64> = 1..=10;
 
-/// Runs a shipped scenario with overrides on all seeds, and checks the request accounting of each run.
+/// Runs a scenario from `scenarios/` with overrides, once for each seed in `SEED_RANGE`.
 fn run_shipped_on_all_seeds(name: &str, overrides: &[&str]) -> Vec<Outcome> {
     let scenario = load(name, overrides);
     SEED_RANGE.map(|seed| run(&scenario, seed)).collect()
 }
 
-/// The invariants that a run violated.
 fn violated_invariants(outcome: &Outcome) -> BTreeSet<&str> {
     outcome.reasons.iter().map(|reason| reason.law.as_str()).collect()
 }
 
-/// All causes of request loss in these runs.
 fn loss_causes(outcomes: &[Outcome]) -> BTreeSet<&str> {
     outcomes.iter().flat_map(|outcome| outcome.requests.by_cause.keys().map(String::as_str)).collect()
 }
@@ -123,7 +120,7 @@ fn a_delay_longer_than_node_sync_and_lb_deregistration_protects_new_external_con
         for outcome in &found {
             let new = &outcome.requests.by_client["web/new"];
             assert_eq!((new.lost, new.exposed_s), (0, 0.0), "{delay}, seed {}", outcome.seed);
-            // A keep-alive connection through a terminated node ends without notice, and each loses one request.
+            // Each keep-alive connection through a terminated node breaks silently and loses one request.
             let kept = &outcome.requests.by_client["web/kept"];
             assert!(kept.lost <= 20, "{delay}, seed {}: {}", outcome.seed, kept.lost);
         }
@@ -133,17 +130,18 @@ fn a_delay_longer_than_node_sync_and_lb_deregistration_protects_new_external_con
 
 #[test]
 fn book_manifest_deployment_resets_connections_at_sigkill() {
-    let found = run_shipped_on_all_seeds("book-ch18-manifest", &[]);
-    assert_completed(&found);
-    for outcome in &found {
+    let outcomes = run_shipped_on_all_seeds("book-ch18-manifest", &[]);
+    assert_completed(&outcomes);
+    for outcome in &outcomes {
         assert!(violated_invariants(outcome).contains("no-exposure"), "seed {}", outcome.seed);
         assert!(outcome.pods.min_ready["sleep"] <= 2, "nothing keeps two from leaving at once, seed {}", outcome.seed);
         let drains = outcome.upgrade.steps.iter().filter(|step| step.phase == "draining");
         let longest = drains.filter_map(|step| Some(step.end_s? - step.start_s)).fold(0.0, f64::max);
         assert!(longest >= 30.0, "the whole grace, seed {}: {longest}", outcome.seed);
     }
-    // If all four pods are on one node, its drain leaves the Service without endpoints until replacements are Ready.
-    let causes = loss_causes(&found);
+    // Besides resets, `no-endpoint` losses are allowed: if all four pods are on one node, its drain leaves the Service
+    // without endpoints until replacements are Ready.
+    let causes = loss_causes(&outcomes);
     assert!(causes.contains("reset") && causes.is_subset(&BTreeSet::from(["reset", "no-endpoint"])), "{causes:?}");
 }
 
@@ -235,12 +233,12 @@ fn ingress_controller_needs_its_own_prestop_hook() {
     assert_completed(&abrupt);
     assert!(abrupt.iter().all(|outcome| outcome.requests.lost > 0));
     assert!(loss_causes(&abrupt).contains("refused"));
-    // If the backend exits abruptly instead, the ingress retries refused connections, but its stale endpoints still
-    // black-hole requests.
-    let behind =
+    // If the backend exits abruptly, the ingress controller retries refused connections, but requests to its stale
+    // endpoints are still black-holed.
+    let abrupt_backend =
         run_shipped_on_all_seeds("ingress-drained", &["app.web.pre_stop=\"0s\"", "app.web.on_sigterm=\"exit\""]);
-    assert!(!loss_causes(&behind).contains("refused"), "{:?}", loss_causes(&behind));
-    assert!(loss_causes(&behind).contains("black-hole"), "{:?}", loss_causes(&behind));
+    assert!(!loss_causes(&abrupt_backend).contains("refused"), "{:?}", loss_causes(&abrupt_backend));
+    assert!(loss_causes(&abrupt_backend).contains("black-hole"), "{:?}", loss_causes(&abrupt_backend));
 }
 
 #[test]
@@ -266,7 +264,7 @@ fn webhook_on_leases_makes_nodes_unknown_while_its_only_pod_is_down() {
         assert_completed(&outcomes);
         assert!(outcomes.iter().all(|outcome| outcome.requests.lost == 0), "{:?}", loss_causes(&outcomes));
     }
-    // If node status updates are rejected too, no node can be marked as lost, and the new node cannot become Ready.
+    // If the webhook also rejects Node status updates, no node is marked Unknown and no new node becomes Ready.
     for outcome in
         run_shipped_on_all_seeds("webhook-leases", &["webhook[0].rules=[\"UPDATE leases\", \"UPDATE nodes/status\"]"])
     {

@@ -4,7 +4,8 @@ use rollproof::sim::outcome::Verdict;
 
 use crate::common::{load, run};
 
-/// Each scenario, and whether it must hold on every seed. No run of any of them may fail the simulator's self-checks.
+/// Pairs of a built-in scenario and whether it must pass on every seed. No run of any scenario may fail the simulator's
+/// self-checks.
 const SCENARIOS_WITH_MUST_HOLD_FLAG: &[(&str, bool)] = &[
     ("book-ch18", true),
     ("five-masters", true),

@@ -12,7 +12,7 @@ fn terraform_resource_json(address: &str, values: Value) -> Value {
     json!({ "address": address, "mode": mode, "type": kind, "values": values })
 }
 
-/// The values of a state or plan, with all resources two modules deep.
+/// Returns the `values` of a Terraform state or plan, with all `resources` in a module nested two levels deep.
 fn nested_module_values(resources: &[Value]) -> Value {
     json!({ "root_module": { "child_modules": [{ "child_modules": [{ "resources": resources }] }] } })
 }
@@ -25,7 +25,8 @@ fn plan_json(before: &[Value], after: &[Value]) -> Value {
     json!({ "format_version": "1.2", "prior_state": state_json(before), "planned_values": nested_module_values(after) })
 }
 
-/// The scenario, or the error, followed by everything else that the import returns.
+/// Imports Terraform JSON. Returns the scenario's TOML and the `Debug` output of the whole import, or the `Debug`
+/// output of the error.
 fn import_text(text: &str) -> String {
     let files = match InputFiles::of_text("cluster.json", text) {
         Ok(files) => files,
@@ -131,7 +132,8 @@ fn sensitive_values_appear_in_no_output() {
     ] {
         let [mut cluster, mut group] = eks_resources("1.33");
         *group["values"].pointer_mut(pointer).unwrap() = json!(SENSITIVE_TEST_VALUE);
-        // A provider can repeat a sensitive value in an attribute that is not marked.
+        // Repeat the secret in the cluster's name: a Terraform provider can copy a sensitive value into an attribute
+        // that is not marked sensitive.
         cluster["values"]["name"] = json!(format!("{SENSITIVE_TEST_VALUE}-cluster"));
         let change = json!({ "after": group["values"], "after_sensitive": mask });
         let mut planned = plan_json(&[], &[cluster.clone(), group.clone()]);

@@ -50,7 +50,7 @@ fn scenario_from_parts(toml_parts: &[&str], overrides: &[&str]) -> Scenario {
     parse("tools.toml", &text, overrides)
 }
 
-/// Runs this strategy on one pool of `workers` nodes. `extra_toml` is further TOML.
+/// Simulates an upgrade of one pool of `workers` nodes with `strategy`. `extra_toml` is added to the scenario.
 fn run_strategy(strategy: &str, workers: u32, extra_toml: &str, overrides: &[&str]) -> Outcome {
     let strategy = format!("[strategy]\nname = \"{strategy}\"\n");
     run(&scenario_from_parts(&[&node_pool_toml("workers", workers), extra_toml, &strategy], overrides), 1)
@@ -130,8 +130,8 @@ fn a_started_system_upgrade_controller_plan_continues_after_its_window_closes() 
     assert!(outcome.upgrade.seconds > 240.0 && outcome.upgrade.seconds < 3600.0, "{}", outcome.upgrade.seconds);
 }
 
-/// Source: k3s-io/k3s-upgrade `scripts/upgrade.sh`, `prepare`, waits within the Job of `examples/k3s-upgrade.yaml`,
-/// whose `activeDeadlineSeconds` is 900 by `manifests/system-upgrade-controller.yaml`.
+/// A k3s agent's upgrade Job waits for the servers, but its `activeDeadlineSeconds` is 900. Sources: k3s-io/k3s-upgrade
+/// `scripts/upgrade.sh` (`prepare`) and `examples/k3s-upgrade.yaml`; `manifests/system-upgrade-controller.yaml`.
 #[test]
 fn k3s_agents_are_not_upgraded_after_their_jobs_wait_15_minutes_for_the_servers() {
     let slow = run_strategy("system-upgrade-controller", 3, "", &["strategy.install=\"6m\""]);
@@ -153,13 +153,13 @@ fn aks_cordons_all_blue_nodes_before_it_adds_green_nodes() {
 /// surge of one; Azure/AKS issue 4818: before that, the operation fails immediately.
 #[test]
 fn aks_without_surge_quota_fails_or_from_1_35_surges_one_node() {
-    // The quota covers three control-plane nodes, four workers, two client nodes and one surge node.
-    let room = ["cluster.cloud.quota=10", "strategy.max_surge=2"];
-    let old = run_strategy("aks-rolling", 4, "", &room);
+    // Ask for two surge nodes, with a quota that covers only one beside the nine existing nodes.
+    let small_quota = ["cluster.cloud.quota=10", "strategy.max_surge=2"];
+    let old = run_strategy("aks-rolling", 4, "", &small_quota);
     assert_eq!(old.upgrade.result, UpgradeResult::Failed);
     assert!(old.upgrade.seconds < 1200.0, "{}", old.upgrade.seconds);
     let versions = ["cluster.version={ from = \"1.35.1\", to = \"1.36.0\" }"];
-    let new = run_strategy("aks-rolling", 4, "", &[&room[..], &versions].concat());
+    let new = run_strategy("aks-rolling", 4, "", &[&small_quota[..], &versions].concat());
     assert_eq!(new.upgrade.result, UpgradeResult::Completed, "{:?}", new.upgrade.blocker);
     assert_eq!(max_concurrent(&new, "draining"), 1, "behind a single buffer node");
 }

@@ -26,7 +26,6 @@ fn upgrade_scenario(from_version: &str, to_version: &str, extra_toml: &str) -> S
     try_upgrade_scenario(from_version, to_version, extra_toml).unwrap_or_else(|refused| panic!("{refused}"))
 }
 
-/// A workload that loses no requests when it is terminated gracefully.
 const GRACEFUL_WORKLOAD: &str = "[app.web]\nreplicas = 4\nreadiness = { period = \"2s\" }\npre_stop = \"10s\"\n\
                        grace = \"60s\"\non_sigterm = \"drain\"\npdb = { max_unavailable = 1 }\n\
                        traffic.users = { from = \"pool:clients\", rps = 50 }\n";
@@ -50,7 +49,7 @@ fn in_place_kubelet_upgrade_restarts_containers_if_their_hash_changes() {
     }
 }
 
-/// Source: kubernetes PR 94381.
+/// From 1.20, a pod that is not Ready can be evicted if its PDB has enough healthy pods. Source: kubernetes PR 94381.
 #[test]
 fn up_to_1_19_an_exhausted_pdb_blocks_evicting_a_crash_looping_pod() {
     let rest = format!(
@@ -123,15 +122,15 @@ fn terminating_a_node_right_after_its_drain_holds_volumes_for_six_minutes() {
 fn concurrent_deletion_delays_an_endpoint_slice_update_from_1_19() {
     let fault =
         |pod: u32, at: &str| format!("[[fault]]\nkind = \"pod-delete\"\ntarget = \"web-{pod}\"\nat = \"{at}\"\n");
-    // Slow etcd writes keep the first EndpointSlice update in flight when the second deletion arrives.
-    let slow = "[cluster.etcd]\nfsync = \"60ms\"\n";
+    // Make etcd writes slow, so that the first EndpointSlice update is still in flight when the second pod is deleted.
+    let slow_etcd = "[cluster.etcd]\nfsync = \"60ms\"\n";
     let rest = format!(
         "{GRACEFUL_WORKLOAD}{}{}[strategy]\nname = \"none\"\n[limits]\nhorizon = \"5m\"\n",
         fault(0, "60s"),
         fault(1, "60040ms")
     );
     let lag = |version: &str| {
-        let trace = trace_of(&upgrade_scenario(version, version, &format!("{slow}{rest}")), 1);
+        let trace = trace_of(&upgrade_scenario(version, version, &format!("{slow_etcd}{rest}")), 1);
         let (of, from) = (PodId(1), 60.0);
         let deleted = first_event_time(&trace, from, |fact| matches!(fact, Fact::PodDeleting { pod } if *pod == of))
             .expect("it goes");
@@ -191,7 +190,8 @@ fn stateful_set_pod_moves_off_an_out_of_service_node_from_1_26() {
     assert!((360.0..480.0).contains(&after), "{after}");
 }
 
-/// Source: kubernetes PR 137926.
+/// In the first 1.35 patch releases, one crash-looping pod stops the rolling update of a Parallel StatefulSet. Source:
+/// kubernetes PR 137926.
 #[test]
 fn a_broken_pod_blocks_a_parallel_stateful_set_in_the_first_patches_of_1_35() {
     let rest = "[app.web]\nkind = \"StatefulSet\"\npod_management = \"Parallel\"\nreplicas = 4\nrestart_at = \"5m\"\n\
@@ -243,7 +243,7 @@ fn crash_looping_api_servers_recover_minutes_after_etcd() {
     assert!((620.0..920.0).contains(&gap), "{gap} s, ten minutes of them without etcd");
 }
 
-/// Source: Kubespray `etcd_access_addresses`.
+/// Kubespray gives each API server the addresses of all etcd members. Source: Kubespray `etcd_access_addresses`.
 #[test]
 fn api_server_with_all_etcd_endpoints_survives_its_local_member() {
     let rest = "[app.web]\n[[fault]]\nkind = \"etcd-member-stop\"\ntarget = \"master-1\"\nat = \"1m\"\nlasting = \"5m\"\n\
@@ -255,7 +255,8 @@ fn api_server_with_all_etcd_endpoints_survives_its_local_member() {
     assert!(degraded("own") > 60.0 && degraded("all") < 5.0, "{} and {} s", degraded("own"), degraded("all"));
 }
 
-/// Sources: kubernetes PRs 95981, 96778 and 100376.
+/// client-go's HTTP/2 health check was backported to 1.18.18 and 1.19.5. Sources: kubernetes PRs 95981, 96778 and
+/// 100376.
 #[test]
 fn http2_pings_are_enabled_in_the_backported_patch_versions() {
     let pings = |text: &str| Behaviour::of(text.parse().expect("a version")).http2_ping;
@@ -295,7 +296,8 @@ fn prestop_hook_delays_only_a_native_sidecars_shutdown() {
     assert!(lost("[app.web.sidecar]\n") > 0);
 }
 
-/// Source: Envoy Gateway issue 9210.
+/// A gateway pod that fails its readiness probe while it shuts down loses requests under `externalTrafficPolicy:
+/// Local`. Source: Envoy Gateway issue 9210.
 #[test]
 fn failing_readiness_at_shutdown_loses_requests_with_local_policy() {
     let rest = "[app.gateway]\nreplicas = 3\nspread = \"one-per-host\"\nreadiness = { period = \"5s\", failure_threshold = 1 }\n\
@@ -309,10 +311,11 @@ fn failing_readiness_at_shutdown_loses_requests_with_local_policy() {
 
 #[test]
 fn etcd_and_cgroup_prerequisites_are_reported_without_a_run() {
-    let plan = upgrade_scenario("1.33.1", "1.35.1", "[app.web]\n[strategy]\nname = \"kops\"\nhops = \"each-minor\"\n");
-    let told: Vec<&str> = plan.warnings.messages().collect();
+    let scenario =
+        upgrade_scenario("1.33.1", "1.35.1", "[app.web]\n[strategy]\nname = \"kops\"\nhops = \"each-minor\"\n");
+    let told: Vec<&str> = scenario.warnings.messages().collect();
     assert!(told.iter().any(|said| said.contains("upgrading etcd from 3.5.21 to 3.6")), "{told:?}");
-    let found = checks::all(&plan);
+    let found = checks::all(&scenario);
     assert!(found.iter().any(|finding| finding.message.contains("cgroup v1")), "{found:?}");
     let managed = upgrade_scenario("1.33.1", "1.34.1", "[app.web]\n[strategy]\nname = \"eks-managed\"\n");
     assert!(managed.warnings.is_empty(), "etcd and hosts are the cloud's");
@@ -320,12 +323,13 @@ fn etcd_and_cgroup_prerequisites_are_reported_without_a_run() {
 
 #[test]
 fn unknown_newer_version_runs_with_a_warning() {
-    let plan = upgrade_scenario("1.37", "1.38.0-beta.1", "[app.web]\n[strategy]\nname = \"eks-managed\"\n");
+    let scenario = upgrade_scenario("1.37", "1.38.0-beta.1", "[app.web]\n[strategy]\nname = \"eks-managed\"\n");
     assert!(
-        plan.warnings
+        scenario
+            .warnings
             .messages()
             .any(|said| said.contains("Kubernetes 1.38 is newer than the versions that rollproof knows"))
     );
-    let outcome = run(&plan, 1);
+    let outcome = run(&scenario, 1);
     assert_eq!((outcome.upgrade.result, outcome.verdict), (UpgradeResult::Completed, Verdict::Holds));
 }

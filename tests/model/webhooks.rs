@@ -86,8 +86,8 @@ fn eviction_webhook_scenario(policy: &str, timeout: &str) -> Scenario {
     parse("evictions", &text, &[])
 }
 
-/// The ReplicaSet controller creates the replacement as soon as deletion is requested, while the old backend pod still
-/// answers.
+/// The ReplicaSet controller creates the webhook's replacement pod as soon as the old pod is evicted. The old pod still
+/// answers then, so it admits its own replacement.
 #[test]
 fn draining_the_webhook_backend_without_a_fault_causes_no_deadlock() {
     let moved = ["app.policy.pool=\"workers\"", "fault=[]"];
@@ -140,7 +140,8 @@ fn webhooks_that_match_no_request_do_not_change_the_result() {
         let with = run(&load("webhook-deadlock", &["webhook[0].rules=[\"DELETE nodes/status\"]"]), seed);
         let without = run(&load("webhook-deadlock", &["webhook=[]"]), seed);
         assert_eq!(with.upgrade.result, UpgradeResult::Completed, "seed {seed}: {:?}", with.upgrade.blocker);
-        // The webhook adds kube-proxy rule updates on the control-plane nodes, so compare the results, not the digests.
+        // The run digests differ, because the webhook adds kube-proxy rule updates on the control-plane nodes. So
+        // compare the request and upgrade results.
         assert_eq!(with.requests, without.requests, "seed {seed}");
         assert_eq!(with.upgrade, without.upgrade, "seed {seed}");
     }

@@ -116,7 +116,7 @@ impl Joins {
                     ctx.at(join.stage_started_at, Event::Joining(JoinEvent::Asks(master)));
                 }
             }
-            // The join has succeeded, or kubeadm has given up retrying.
+            // The join ends if the learner was promoted, or if etcd still refuses after kubeadm's retry timeout.
             (true, EtcdJoinStage::Promote) | (false, _) => {
                 self.joins.swap_remove(index);
             }

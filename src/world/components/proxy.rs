@@ -175,13 +175,14 @@ impl Proxies {
         proxy.sync_count += 1;
         (proxy.rate_limiter, proxy.min_sync_pause) = proxy_sync_rate_limit(version, ctx);
         let mut draw = ctx.draw(Purpose::ProxySync, proxy.name, u64::from(proxy.sync_count));
-        // A CNI plugin that replaces kube-proxy has loaded the Services by the time that it gives pods a network.
-        let wait = match ctx.store.layout().network.has_ebpf_proxy {
+        // kube-proxy takes time to start. An eBPF CNI plugin that replaces it has already loaded the Services when pods
+        // get a network, so it adds no delay.
+        let start_delay = match ctx.store.layout().network.has_ebpf_proxy {
             true => Span::ZERO,
             false => ctx.spec.timings.proxy_start.sample(&mut draw),
         };
         let generation = proxy.generation;
-        ctx.after(wait, Event::Proxy(ProxyEvent::Syncs { node, generation }));
+        ctx.after(start_delay, Event::Proxy(ProxyEvent::Syncs { node, generation }));
     }
 
     /// Stops a node's kube-proxy, leaving its kernel rules unchanged.

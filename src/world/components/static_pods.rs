@@ -50,7 +50,8 @@ pub struct StaticPodEvent {
 pub enum ManifestSwapStep {
     /// The kubelet acts on the new manifest and sends the old pod SIGTERM.
     Stops,
-    /// The n-th PLEG relist since SIGTERM checks whether the old static pod has exited.
+    /// The kubelet checks at a PLEG relist whether the old static pod has exited. Holds the number of that relist,
+    /// counted from SIGTERM.
     Looks(u8),
     /// The replacement static pod's process starts.
     Starts,

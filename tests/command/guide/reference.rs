@@ -19,12 +19,12 @@ the values that apply to your scenario, with their sources. `rollproof show NAME
 strategy, fault, actor or rollout tool.
 ";
 
-/// The text that introduces the unit in a setting's schema description, which has the form `MEANING
-/// ALLOWED_VALUES.[UNIT.]SOURCE`.
+/// The text before the unit in the JSON Schema description of a scenario setting. A description gives the meaning, the
+/// allowed values, an optional unit and the source of the default.
 const DESCRIPTION_UNIT_PREFIX: &str = " Unit: ";
 const DESCRIPTION_SOURCE_PREFIX: &str = " Default from: ";
 
-/// Descriptions, by key, for the structural keys that have none in the schema.
+/// Pairs of scenario key and description, for keys (mostly whole tables) that have no description in the JSON Schema.
 const FALLBACK_KEY_DESCRIPTIONS: &[(&str, &str)] = &[
     ("actor", "Controllers that act during the upgrade, such as an autoscaler."),
     ("app", "Workload, identified by its name."),
@@ -58,7 +58,7 @@ const FALLBACK_KEY_DESCRIPTIONS: &[(&str, &str)] = &[
 /// apply.
 const FAULT_OBJECTIVES_TABLE_PATH: &str = "objective.faults.NAME";
 
-/// One key of a table, as Markdown cells.
+/// One row in a Markdown table of the scenario reference. It documents one scenario key.
 #[derive(Clone, PartialEq)]
 struct SettingRow {
     key: String,
@@ -106,7 +106,6 @@ fn to_toml(value: &Value) -> String {
     format!("{{ {} }}", pairs.join(", "))
 }
 
-/// The meaning and the unit of a key, without the allowed values and the source.
 fn setting_meaning_and_unit(schema: &Value) -> (String, Option<&str>) {
     let text = schema["description"].as_str().unwrap_or_default();
     let Some((text, _)) = text.split_once(DESCRIPTION_SOURCE_PREFIX) else { return (text.to_owned(), None) };
@@ -115,7 +114,7 @@ fn setting_meaning_and_unit(schema: &Value) -> (String, Option<&str>) {
     (text.rsplit_once(". ").map_or_else(|| text.to_owned(), |(meaning, _)| format!("{meaning}.")), unit)
 }
 
-/// Returns the type name, such as "duration", that the reference shows for a string with this schema regex.
+/// Returns the type name, such as "duration", to document for a string setting with this JSON Schema `pattern`.
 fn type_name_for_string_pattern(pattern: &str) -> &'static str {
     let kinds = [("outside|", "string"), ("master-", "string"), ("a-z0-9", "name"), ("^v?", "version")];
     let kinds = kinds.into_iter().chain([("%", "percentage"), ("µ", "duration")]);
@@ -144,20 +143,20 @@ fn type_name(schema: &Value) -> String {
     }
 }
 
-/// Returns the table nested in a key's schema, if any, with the suffix for its path: empty, `[]` or `.NAME`.
+/// If a key's JSON Schema describes a TOML table, an array of tables or a map of tables, returns the suffix for the
+/// key's path (empty, `[]` or `.NAME`) and the table's schema.
 fn nested_table(schema: &Value) -> Option<(&'static str, &Value)> {
     let is_table = |schema: &Value| schema.get("properties").is_some() || !table_alternatives(schema).is_empty();
     let candidates = [("", schema), ("[]", &schema["items"]), (".NAME", &schema["additionalProperties"])];
     candidates.into_iter().find(|(_, schema)| is_table(schema))
 }
 
-/// The alternative forms of a table, such as one per strategy.
 fn table_alternatives(schema: &Value) -> Vec<&Value> {
     let alternatives = if schema["type"] == "object" { array_items(&schema["anyOf"]) } else { &[] };
     alternatives.iter().filter(|alternative| alternative.get("properties").is_some()).collect()
 }
 
-/// The value that selects a variant, such as a strategy's name.
+/// Returns the constant, such as a strategy's name, that identifies one alternative in the JSON Schema of a table.
 fn variant_tag_value(variant: &Value) -> Option<&str> {
     sorted_entries(&variant["properties"]).into_values().find_map(|schema| schema["const"].as_str())
 }
@@ -192,7 +191,7 @@ impl<'a> ReferenceWriter<'a> {
         }
     }
 
-    /// Writes a table and then the tables inside it. A table that was already written becomes a link.
+    /// Documents a TOML table's keys, then its nested tables. A table that is already documented gets only a link.
     fn write_table(&mut self, path: &str, table: &'a Value) {
         let properties = &table["properties"];
         let variants = table_alternatives(table);
@@ -225,8 +224,8 @@ impl<'a> ReferenceWriter<'a> {
         }
     }
 
-    /// Writes the keys that all variants share, then each variant. A key that an earlier variant has described is
-    /// listed with its default only.
+    /// Documents a TOML table that has alternative forms, such as one per strategy: first the keys that all forms
+    /// share, then each form. A key that is already described is listed with its default only.
     fn write_variants(&mut self, path: &str, variants: &[&Value]) {
         let all: Vec<Vec<SettingRow>> = variants.iter().map(|variant| setting_rows(variant)).collect();
         let common: Vec<SettingRow> =

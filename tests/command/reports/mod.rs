@@ -28,7 +28,7 @@ static COMPLETED_RUN: LazyLock<Outcome> =
     LazyLock::new(|| run_small_cluster("[[fault]]\nkind = 'pod-crash'\ntarget = 'web-0'\nat = '10s'\n"));
 static BLOCKED_RUN: LazyLock<Outcome> = LazyLock::new(|| run_small_cluster("pdb = { min_available = 2 }\n"));
 
-/// Empties the public fields that the fixtures do not overwrite.
+/// Clears the lists and maps of a real run's outcome, so that tests can use it as a blank `Outcome`.
 fn cleared(mut outcome: Outcome) -> Outcome {
     outcome.presets.clear();
     outcome.never_struck.clear();

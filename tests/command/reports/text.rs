@@ -49,9 +49,9 @@ fn layout_adapts_to_terminal_width_and_to_file_output() {
     let style = Style::default();
     let width = |read: ReportDestination| {
         let page = render_for(&fixtures::refuted_outcome(), Some(&fixtures::small_trace()), &style, read);
-        // Skip the report's final `reproduce` command, which is wrapped at its own fixed width.
-        let own = page.lines().take_while(|line| !line.starts_with("reproduce"));
-        own.map(columns).max().unwrap_or_default()
+        // Measure the report without its final `reproduce` command, which is wrapped at a fixed width.
+        let wrapped_lines = page.lines().take_while(|line| !line.starts_with("reproduce"));
+        wrapped_lines.map(columns).max().unwrap_or_default()
     };
     assert!(width(ReportDestination::Window(120)) > 100 && width(ReportDestination::Window(120)) <= 120);
     assert!(width(ReportDestination::Window(60)) <= 60);
@@ -106,7 +106,6 @@ fn colour_is_opt_in_and_does_not_change_the_text() {
     assert_eq!(strip_colors(&colored), page);
 }
 
-/// Removes ANSI colour sequences.
 fn strip_colors(text: &str) -> String {
     let mut parts = text.split('\u{1b}');
     let first = parts.next().unwrap_or_default().to_owned();
@@ -160,7 +159,7 @@ prop_compose! {
 }
 
 proptest! {
-    // 64 cases by default, and proportionally more if `PROPTEST_CASES` is raised.
+    // Run 64 property test cases by default, and proportionally more if `PROPTEST_CASES` is raised above 256.
     #![proptest_config(ProptestConfig::with_cases(64 * (ProptestConfig::default().cases / 256).max(1)))]
 
     #[test]

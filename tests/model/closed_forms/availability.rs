@@ -16,8 +16,8 @@ use super::batches::Batches;
 use super::harness::{ClusterHarness, StepResult};
 
 const ETCD_MEMBER_COUNT: usize = 3;
-/// Mean time to failure and to repair. A member is down a fifth of the time, so that both terms of the quorum formula
-/// matter.
+/// An etcd member's mean time to failure. With `MEAN_DOWNTIME`, a member is down a fifth of the time, so that losing
+/// two members and losing three both contribute to quorum loss.
 const MEAN_UPTIME: Span = Span::secs(400);
 const MEAN_DOWNTIME: Span = Span::secs(100);
 const MEMBER_DOWNTIME_FRACTION: f64 = 0.2;
@@ -88,87 +88,88 @@ impl DowntimeFractions {
     }
 }
 
-/// The expected time until the `running_members` members have failed `failures` times in total.
 fn expected_time_for_failures(failures: u64, running_members: usize) -> Span {
     (MEAN_UPTIME + MEAN_DOWNTIME) * (failures / running_members as u64)
 }
 
 fn downtime_of_bare_event_queue(running_members: usize, failures: u64) -> DowntimeFractions {
-    let (mut lives, mut queue) = (UpDownPeriods::new(1), Queue::new());
-    let mut shares = DowntimeFractions::new(
+    let (mut periods, mut queue) = (UpDownPeriods::new(1), Queue::new());
+    let mut downtime = DowntimeFractions::new(
         expected_time_for_failures(failures, running_members) / STATISTICAL_BATCH_COUNT as u64,
         STATISTICAL_BATCH_COUNT,
     );
     for member in 0..running_members {
-        queue.push(Time::ZERO + lives.next_period(member), member);
+        queue.push(Time::ZERO + periods.next_period(member), member);
     }
-    let end = Time::ZERO + shares.batch_length * STATISTICAL_BATCH_COUNT as u64;
+    let end = Time::ZERO + downtime.batch_length * STATISTICAL_BATCH_COUNT as u64;
     while let Some(popped) = queue.pop().filter(|popped| popped.at < end) {
-        // Count before toggling: the member that changes now was in its old state until this instant.
-        let up = (0..running_members).filter(|member| lives.is_up(*member)).count();
-        shares.record_until(popped.at, up, running_members);
-        queue.push(popped.at + lives.next_period(popped.event), popped.event);
+        // Count the members that were up until this event, before the event changes one member's state.
+        let members_up = (0..running_members).filter(|member| periods.is_up(*member)).count();
+        downtime.record_until(popped.at, members_up, running_members);
+        queue.push(popped.at + periods.next_period(popped.event), popped.event);
     }
-    shares
+    downtime
 }
 
-/// Member failures per simulated cluster. Each cluster is an independent replication: one batch, after a warm-up of a
-/// tenth of a batch.
+/// The expected number of etcd member failures in each simulated cluster. A cluster is one independent sample for the
+/// confidence interval, measured after a warm-up of a tenth of that length.
 const FAILURES_PER_CLUSTER: u64 = 300;
 
-/// Measures the full etcd model, including elections, from its quorum events, over enough clusters to reach `failures`.
+/// Measures member downtime and quorum loss with the full etcd model, including elections. Simulates enough clusters
+/// for about `failures` member failures.
 fn downtime_of_etcd_model(running_members: usize, failures: u64) -> DowntimeFractions {
-    let worlds = (failures / FAILURES_PER_CLUSTER) as usize;
+    let clusters = (failures / FAILURES_PER_CLUSTER) as usize;
     let batch = expected_time_for_failures(FAILURES_PER_CLUSTER, running_members);
-    // Batch 0 stays empty, because confidence intervals ignore it.
-    let mut shares = DowntimeFractions::new(batch, worlds + 1);
-    for world in 1..=worlds {
-        shares.first_batch_index = world;
-        add_downtime_of_one_cluster(running_members, world as u64, &mut shares);
+    // Use one batch of statistics per cluster, plus batch 0, which stays empty because confidence intervals discard it
+    // as warm-up.
+    let mut downtime = DowntimeFractions::new(batch, clusters + 1);
+    for cluster in 1..=clusters {
+        downtime.first_batch_index = cluster;
+        add_downtime_of_one_cluster(running_members, cluster as u64, &mut downtime);
     }
-    shares
+    downtime
 }
 
 /// Simulates one cluster. Only the first `running_members` members run; the others are stopped at the start and stay
 /// down.
 fn add_downtime_of_one_cluster(running_members: usize, seed: u64, downtime: &mut DowntimeFractions) {
-    let warm = Time::ZERO + downtime.batch_length / 10;
-    let end = warm + downtime.batch_length;
-    // Time is divided into statistical batches from the end of the warm-up.
-    let counted = |now: Time| Time::ZERO + now.since(warm);
+    let warm_up = Time::ZERO + downtime.batch_length / 10;
+    let end = warm_up + downtime.batch_length;
+    // Converts a simulation time to the time since the end of the warm-up, where the statistics start.
+    let since_warm_up = |now: Time| Time::ZERO + now.since(warm_up);
     downtime.recorded_until = Time::ZERO;
-    let mut course = ClusterHarness::new(ETCD_MEMBER_COUNT as u32, "", |_| (), seed);
+    let mut cluster = ClusterHarness::new(ETCD_MEMBER_COUNT as u32, "", |_| (), seed);
     let mut lives = UpDownPeriods::new(seed);
     let member = |index: usize| (MasterId(index as u32), ControlPlaneProcess::Etcd);
     for index in running_members..ETCD_MEMBER_COUNT {
         let (master, process) = member(index);
-        course.world.disturb(Disturbance::StopProcess { master, process, signal: Signal::Kill });
+        cluster.world.disturb(Disturbance::StopProcess { master, process, signal: Signal::Kill });
     }
     let mut up = running_members;
-    (0..running_members).for_each(|index| course.schedule_timer(Time::ZERO + lives.next_period(index), index));
-    while let Some(happening) = course.next(end) {
+    (0..running_members).for_each(|index| cluster.schedule_timer(Time::ZERO + lives.next_period(index), index));
+    while let Some(happening) = cluster.next(end) {
         let facts = match happening {
             StepResult::Facts(facts) => facts,
             StepResult::Alarm(index) => {
                 let (master, process) = member(index);
-                course.world.disturb(match lives.is_up(index) {
+                cluster.world.disturb(match lives.is_up(index) {
                     true => Disturbance::StopProcess { master, process, signal: Signal::Kill },
                     false => Disturbance::StartProcess { master, process },
                 });
-                let at = course.world.now() + lives.next_period(index);
-                course.schedule_timer(at, index);
-                course.take_facts()
+                let at = cluster.world.now() + lives.next_period(index);
+                cluster.schedule_timer(at, index);
+                cluster.take_facts()
             }
         };
         for fact in facts {
             if let Fact::QuorumIs { up: now_up, voters } = fact {
                 assert_eq!(voters as usize, ETCD_MEMBER_COUNT);
-                downtime.record_until(counted(course.world.now()), up, running_members);
+                downtime.record_until(since_warm_up(cluster.world.now()), up, running_members);
                 up = now_up as usize;
             }
         }
     }
-    downtime.record_until(counted(end), up, running_members);
+    downtime.record_until(since_warm_up(end), up, running_members);
 }
 
 const P_QUORUM_LOST: f64 = 3.0 * MEMBER_DOWNTIME_FRACTION * MEMBER_DOWNTIME_FRACTION

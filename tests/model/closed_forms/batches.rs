@@ -17,12 +17,12 @@ impl Batches {
         Batches { numerators_and_denominators: vec![(0.0, 0.0); count] }
     }
 
-    /// Adds `of` to the numerator and `among` to the denominator of batch `index`. An index beyond the last batch is
+    /// Adds to the numerator and the denominator of the ratio in batch `index`. An index beyond the last batch is
     /// ignored.
-    pub fn add(&mut self, index: usize, of: f64, among: f64) {
+    pub fn add(&mut self, index: usize, numerator: f64, among: f64) {
         if let Some(sums) = self.numerators_and_denominators.get_mut(index) {
-            sums.0 += of;
-            sums.1 += among;
+            sums.0 += numerator;
+            sums.1 += denominator;
         }
     }
 
@@ -54,8 +54,8 @@ impl Batches {
 fn confidence_interval_has_its_nominal_coverage() {
     use rollproof::base::Name;
     use rollproof::engine::Draws;
-    // With 99.99% intervals, the chance that any of 300 misses the true value is only 3%. Intervals a tenth as wide
-    // should mostly miss.
+    // Compute 300 confidence intervals at 99.99%: the chance that any misses the true value is only 3%. Intervals a
+    // tenth as wide should mostly miss it.
     let draws = Draws::new(5, 1);
     let (mut missed, mut missed_by_a_tenth) = (0, 0);
     for sample in 0..300 {

@@ -24,8 +24,8 @@ pub enum StepResult {
 }
 
 impl ClusterHarness {
-    /// A steady-state cluster with `masters` control-plane nodes, one worker and one `web` pod. `app` holds further
-    /// TOML for that workload.
+    /// Creates a healthy cluster with `masters` control-plane nodes, one worker and one `web` pod. `app` is TOML to add
+    /// to that workload, and `change` edits the parsed scenario.
     pub fn new(masters: u32, app: &str, change: impl FnOnce(&mut Spec), seed: u64) -> ClusterHarness {
         let text = format!(
             r#"
@@ -48,13 +48,13 @@ impl ClusterHarness {
             name = "kops-1.15"
             "#
         );
-        let plan = parse("closed-forms.toml", &text, &[]);
-        let mut spec = Spec::clone(&plan.spec);
+        let scenario = parse("closed-forms.toml", &text, &[]);
+        let mut spec = Spec::clone(&scenario.spec);
         change(&mut spec);
         ClusterHarness { world: World::begin(Arc::new(spec), seed).expect("there is room for one pod") }
     }
 
-    /// Schedules a timer with this number.
+    /// Schedules a timer for the test itself. When it fires, `next` returns its `number`.
     pub fn schedule_timer(&mut self, at: Time, number: usize) {
         self.world.effects().queue.push(at, Event::Fault(FaultId::from_index(number)));
     }

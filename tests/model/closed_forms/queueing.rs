@@ -20,7 +20,8 @@ const ARRIVALS_PER_SEC: u64 = 70;
 const MEAN_SERVICE_TIME: Span = Span::millis(20);
 const SERVER_THREAD_COUNT: u32 = 2;
 
-/// The probabilities that 0, 1, ..., c - 1 workers are busy, each divided by p0, and the offered load.
+/// Returns the terms `load^k / k!` of Erlang's formulas, for k from 0 to the number of server threads minus one, and
+/// the offered load.
 fn erlang_terms_and_offered_load() -> (Vec<f64>, f64) {
     let load = ARRIVALS_PER_SEC as f64 * MEAN_SERVICE_TIME.as_secs_f64();
     let mut terms = vec![1.0];
@@ -47,8 +48,8 @@ fn timeout_probabilities(timeout: Span) -> (f64, f64) {
     let (arrivals, service, timeout) =
         (ARRIVALS_PER_SEC as f64, 1.0 / MEAN_SERVICE_TIME.as_secs_f64(), timeout.as_secs_f64());
     let all = f64::from(SERVER_THREAD_COUNT) * service;
-    // Integrate over the queueing delay that an arriving request faces, relative to the probability p0 that all workers
-    // are idle.
+    // Integrate the probability density of an arriving request's queueing delay. All terms are relative to the
+    // probability that every server thread is idle.
     let density = arrivals * terms[terms.len() - 1];
     let rest = libm::exp(-(all - arrivals) * timeout) / all;
     let below = (1.0 - libm::exp(-(all - arrivals) * timeout)) / (all - arrivals);
@@ -191,7 +192,8 @@ fn overload_and_timeout_fractions(timeout: Span, seed: u64) -> [Batches; 2] {
 
 #[test]
 fn overload_losses_of_a_concurrency_limited_pod_match_erlang_b() {
-    // With a timeout of one microsecond, a request that finds all workers busy is lost.
+    // A client timeout of one microsecond allows no queueing, so a request that finds all server threads busy is lost,
+    // as Erlang B assumes.
     let [overload, _] = overload_and_timeout_fractions(Span::micros(1), 5);
     overload.assert_contains("app, a request is lost", erlang_b(), 0.03);
 }

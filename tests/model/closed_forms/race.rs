@@ -22,7 +22,8 @@ enum RaceEvent {
     RequestArrived(u64),
 }
 
-/// How many requests are refused in one trial.
+/// Simulates one race between a pod closing its listener and the removal of its endpoint, and returns how many requests
+/// are refused.
 fn count_refused(draws: &Draws, trial: u64) -> u64 {
     let lasting = |what: &str, mean: Span, number: u64| {
         let dist = Dist::Exponential { base: Span::ZERO, mean };

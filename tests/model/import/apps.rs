@@ -35,7 +35,7 @@ fn requests_are_summed_and_the_largest_init_container_counts_alone() {
     );
     assert_pod_spec_gives(&pod, "cpu", "300");
     assert_pod_spec_gives(&pod, "memory", "1024");
-    // A missing request defaults to the limit, or to 0 without one.
+    // A container without a CPU request gets its CPU limit as the request, or 0 if it has no limit.
     assert_pod_spec_gives("containers: [{name: a, resources: {limits: {cpu: 1}}}]", "cpu", "1000");
     assert_pod_spec_gives("", "cpu", "0");
     let range = "---\napiVersion: v1\nkind: LimitRange\nmetadata: {name: x}\nspec: {limits: [{type: Container, defaultRequest: {cpu: 50m}}]}\n";
@@ -91,12 +91,13 @@ fn service_mesh_proxy_is_imported_as_a_sidecar() {
     assert_eq!(beside(&marked("sidecar.istio.io/inject: 'true'")), some_string("{ pre_stop = \"5s\" }"));
     let waits = "linkerd.io/inject: enabled, config.alpha.linkerd.io/proxy-wait-before-exit-seconds: '20'";
     assert_eq!(beside(&marked(waits)), some_string("{ pre_stop = \"20s\" }"));
-    // The namespace label enables injection for all pods, and a pod's annotation overrides it.
-    let space = "---\napiVersion: v1\nkind: Namespace\nmetadata: {name: default, labels: {istio-injection: enabled}}\n";
-    assert_eq!(beside(&(marked("") + space)), some_string("{ pre_stop = \"5s\" }"));
-    assert_eq!(beside(&(marked("sidecar.istio.io/inject: 'false'") + space)), None);
+    // This Namespace label enables Istio sidecar injection for all pods, unless a pod's annotation disables it.
+    let namespace =
+        "---\napiVersion: v1\nkind: Namespace\nmetadata: {name: default, labels: {istio-injection: enabled}}\n";
+    assert_eq!(beside(&(marked("") + namespace)), some_string("{ pre_stop = \"5s\" }"));
+    assert_eq!(beside(&(marked("sidecar.istio.io/inject: 'false'") + namespace)), None);
     let node = "---\napiVersion: v1\nkind: Node\nmetadata: {name: a}\nstatus: {nodeInfo: {kubeletVersion: v1.33.4}}\n";
-    assert_eq!(beside(&(marked("") + space + node)), some_string("{ native = true }"));
+    assert_eq!(beside(&(marked("") + namespace + node)), some_string("{ native = true }"));
     let live = "containers: [{name: web}, {name: linkerd-proxy}]";
     assert_eq!(
         (
@@ -225,7 +226,7 @@ fn hpa_v1_and_v2_set_the_cpu_target_and_the_replicas() {
         );
         assert_eq!(scenario_value(&found, "[app.web]", "replicas"), Some("2".to_owned()));
     }
-    // Pods without CPU requests cannot be scaled on CPU utilization.
+    // An HPA cannot scale on CPU utilization if the pods have no CPU requests, so the import lists it as not simulated.
     assert!(lists_field_as_unsupported(
         &import_yaml_text(&(deployment_yaml("", "") + &hpa("v2", new))),
         "HorizontalPodAutoscaler"
@@ -264,14 +265,14 @@ fn pods_without_a_workload_are_grouped_by_owner_or_imported_as_bare_pods() {
         + &pod("a-1", owned, "")
         + &pod("alone", "", "")
         + &pod("over", "", "status: {phase: Succeeded}\n");
-    let found = import_yaml_text(&files);
-    assert_eq!(scenario_value(&found, "[app.okewls]", "replicas"), some_string("2"));
-    assert_eq!(scenario_value(&found, "[app.okewls]", "kind"), some_string("\"StatefulSet\""));
-    assert_eq!(scenario_value(&found, "[app.alone]", "kind"), some_string("\"Pod\""));
-    assert_eq!(scenario_value(&found, "[app.over]", "replicas"), None);
-    // A pod that an imported workload selects belongs to that workload.
-    let found = import_yaml_text(&(deployment_yaml("", "") + &pod("web", "", "")));
-    assert_eq!(found.apps, 1);
+    let imported = import_yaml_text(&files);
+    assert_eq!(scenario_value(&imported, "[app.okewls]", "replicas"), some_string("2"));
+    assert_eq!(scenario_value(&imported, "[app.okewls]", "kind"), some_string("\"StatefulSet\""));
+    assert_eq!(scenario_value(&imported, "[app.alone]", "kind"), some_string("\"Pod\""));
+    assert_eq!(scenario_value(&imported, "[app.over]", "replicas"), None);
+    // A Pod that matches the selector of an imported Deployment is not imported as a workload of its own.
+    let imported = import_yaml_text(&(deployment_yaml("", "") + &pod("web", "", "")));
+    assert_eq!(imported.apps, 1);
 }
 
 #[test]
@@ -288,10 +289,10 @@ fn unsupported_fields_are_listed_unless_they_have_default_values() {
     }
     let headless = import_yaml_text(&(deployment_yaml("", "") + &service_yaml(", clusterIP: None")));
     assert!(lists_field_as_unsupported(&headless, "clusterIP"));
-    // Fields with their default values are not reported.
-    let usual = import_yaml_text(
+    // Unsupported fields are not reported if they have their Kubernetes default values.
+    let with_defaults = import_yaml_text(
         &(deployment_yaml("schedulerName: default-scheduler", "")
             + &service_yaml(", internalTrafficPolicy: Cluster, sessionAffinity: None")),
     );
-    assert_eq!(usual.counts.lost, 0, "{}", usual.scenario);
+    assert_eq!(with_defaults.counts.lost, 0, "{}", with_defaults.scenario);
 }

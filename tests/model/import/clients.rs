@@ -6,7 +6,6 @@ const INTERNAL_CLIENTS_TOML: &str = "{ from = \"pool:clients\", rps = 10 }";
 const EXTERNAL_CLIENTS_TOML: &str = "{ from = \"outside\", rps = 10 }";
 const AWS_LB_ANNOTATION_STEM: &str = "service.beta.kubernetes.io/aws-load-balancer";
 
-/// Returns the manifest of a Deployment `name` with one container of this image.
 fn deployment_manifest_named(name: &str, image: &str) -> String {
     let text = deployment_yaml(&format!("containers: [{{name: main, image: '{image}'}}]"), "");
     text.replace("web", name)

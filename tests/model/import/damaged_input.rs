@@ -133,8 +133,8 @@ fn every_truncation_before_the_last_value_is_refused() {
         (&workload, workload.find("nginx")),
         (service, service.find("80")),
     ] {
-        // Truncate the manifest at every length, except the one that leaves a valid PodDisruptionBudget without a
-        // selector.
+        // Truncate the manifest at every length up to its last value. Skip the one length that leaves a valid
+        // PodDisruptionBudget without a selector.
         let lengths = 1..=last_value.expect("the value is in the text");
         for length in lengths.filter(|length| !text[..*length].ends_with("maxUnavailable: 0\n")) {
             assert!(import_error_for_file_text(&text[..length]).starts_with("x.yaml:"), "{}", &text[..length]);

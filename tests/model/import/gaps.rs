@@ -1,5 +1,5 @@
-//! Tests of which unsupported input becomes a gap (which prevents a HOLDS verdict), which is only listed, and which is
-//! not reported.
+//! Tests how the import reports fields that it does not simulate: as a gap, which prevents a passing verdict; as a mere
+//! note; or not at all.
 
 use super::*;
 use crate::common::TestDir;

@@ -19,7 +19,6 @@ use rollproof::import::{Imported, InputFiles, ObjectFilter, Options, import};
 
 use crate::common::{flow_style_manifest, import_with_options, import_yaml_text};
 
-/// A `key = value` line of an imported scenario.
 struct ScenarioRow {
     /// The header of the line's table. Empty for the top-level table.
     header: String,
@@ -29,7 +28,8 @@ struct ScenarioRow {
     is_assumed: bool,
 }
 
-/// Returns the scenario's values that have an origin comment, either after the value or on the line above it.
+/// Parses the settings of an imported scenario's TOML. Returns those with a comment, after or above them, that says
+/// whether the value was read, assumed or set by an option.
 fn scenario_rows(imported: &Imported) -> Vec<ScenarioRow> {
     const ORIGINS: [&str; 3] = ["# read ", "# assumed: ", "# set by "];
     let (mut rows, mut header, mut previous) = (Vec::new(), "", "");
@@ -39,7 +39,7 @@ fn scenario_rows(imported: &Imported) -> Vec<ScenarioRow> {
             header = line;
         } else if let Some((key, start)) = line.split_once(" = ").filter(|_| !line.starts_with('#')) {
             let mut text = start.to_owned();
-            // A long array continues on the following lines.
+            // Append the continuation lines of a multi-line TOML array.
             while let Some(more) = lines.next_if(|next| next.starts_with([' ', ']'])) {
                 text = text + "\n" + more;
             }
@@ -52,7 +52,8 @@ fn scenario_rows(imported: &Imported) -> Vec<ScenarioRow> {
         }
         previous = line;
     }
-    // Without this check, a row that the parser missed would pass for a key that is not set.
+    // Compare the parsed rows with the import's own counts. Otherwise, a row that this parser missed would look like a
+    // key that is not set.
     let assumed = rows.iter().filter(|row| row.is_assumed).count();
     let (counts, text) = (imported.counts, &imported.scenario);
     assert_eq!(
@@ -72,12 +73,11 @@ fn imported_web_value(manifests: &str, key: &str) -> String {
     scenario_value(&import_yaml_text(manifests), "[app.web]", key).unwrap_or_else(|| "unset".to_owned())
 }
 
-/// Whether a key of `[app.web]` has an assumed value.
+/// Whether the import assumed the value of `key` for the workload `web`, instead of reading it from the manifests.
 fn is_web_key_assumed(imported: &Imported, key: &str) -> bool {
     scenario_rows(imported).iter().any(|row| row.header == "[app.web]" && row.key == key && row.is_assumed)
 }
 
-/// Whether a field is listed as not simulated.
 fn lists_field_as_unsupported(imported: &Imported, field: &str) -> bool {
     // Each comment has the form `# not simulated: FIELD (FILE:LINE): REASON`.
     let mut comments = imported.scenario.lines().filter_map(|line| line.strip_prefix("# not simulated: "));

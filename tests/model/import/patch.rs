@@ -29,7 +29,6 @@ fn service_manifest(metadata: &str, spec: &str) -> String {
     )
 }
 
-/// The Deployment `web` with these containers, and its Service.
 fn web_manifests_with_containers(containers: &str) -> String {
     deployment_manifest("web", "", &format!("containers: [{containers}]")) + &service_manifest("", CLUSTER_IP_SPEC_YAML)
 }
@@ -45,7 +44,7 @@ struct PatchResult {
     imported: Imported,
 }
 
-/// A one-node cluster that is upgraded from Kubernetes 1.`minor`. A patch takes only the version from its scenario.
+/// A one-node scenario that upgrades from Kubernetes 1.`minor`. A manifest patch depends only on that version.
 fn scenario_at_minor_version(minor: u16) -> Scenario {
     let text = format!(
         "schema = 1\ncluster.version = {{ from = '1.{minor}.0', to = '1.{}.0' }}\nstrategy.name = 'kubeadm'\n\
@@ -55,7 +54,7 @@ fn scenario_at_minor_version(minor: u16) -> Scenario {
     Scenario::from_toml(&text).unwrap()
 }
 
-/// Advice whose changes the tests replace. Only `advise` can construct the type.
+/// A real `Advice`, in which the tests put their own suggested changes. Only `advise` can construct the type.
 static BASE_ADVICE: LazyLock<Advice> = LazyLock::new(|| {
     let mut question = AdviseOptions::default();
     question.seeds = 1;
@@ -104,12 +103,12 @@ impl PatchResult {
         self.object_files().into_iter().map(|(name, _)| name).collect()
     }
 
-    /// Returns the value of a key of `[app.web]` after the patch.
+    /// Returns the value of `key` for the workload `web`, as imported from the patched manifests, or `unset`.
     fn patched_web_setting(&self, key: &str) -> String {
         scenario_value(&self.imported, "[app.web]", key).unwrap_or_else(|| "unset".to_owned())
     }
 
-    /// Returns the manual instruction for the only request, and asserts that nothing was patched.
+    /// Asserts that the one advised change could not be patched, and returns the instruction for making it manually.
     fn manual_instruction(&self) -> &str {
         let ([manual], [], []) = (&self.patch.manual[..], &self.patch.included[..], &self.object_files()[..]) else {
             panic!("{:#?}", self.patch)
@@ -440,7 +439,7 @@ fn operator_and_helm_managed_objects_get_a_note_on_where_to_make_the_change() {
     assert!(with("ownerReferences: [{kind: Grafana, name: main}]").manual_instruction().contains("in Grafana main"));
     let helm = with("labels: {app.kubernetes.io/managed-by: Helm}");
     assert!(helm.has_note_containing("chart's values") && helm.patched_web_setting("replicas") == "2");
-    // A key that matches no Kubernetes field gets the general instruction for that key.
+    // `on_sigterm` is not a manifest field, so the user gets an instruction for a manual change instead of a patch.
     assert_eq!(
         patch_manifests(&web_manifests_with_containers(WEB_CONTAINER_YAML), &["on_sigterm=\"drain\""])
             .manual_instruction(),

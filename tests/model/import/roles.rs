@@ -5,7 +5,7 @@ use super::{
     service_yaml, workload_yaml,
 };
 
-/// The role of a Deployment `web` behind a Service, without quotes.
+/// Imports a Deployment `web` behind a Service, and returns the `role` setting that is inferred, without quotes.
 fn inferred_workload_role(pod_spec: &str, spec: &str) -> String {
     imported_web_value(&(deployment_yaml(pod_spec, spec) + &service_yaml(", ports: [{port: 80}]")), "role")
         .replace('"', "")

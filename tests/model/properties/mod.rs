@@ -17,7 +17,6 @@ use crate::common::{assert_conserved, parse, run};
 /// An upper bound on the events of these small scenarios in six simulated hours, excluding traffic.
 const MAX_EVENTS_WITHOUT_TRAFFIC: u64 = 300_000;
 
-/// An upper bound on the events of one request attempt in per-request mode.
 const EVENTS_PER_ATTEMPT_MAX: u64 = 8;
 
 /// 64 cases with a fixed seed, unless `PROPTEST_CASES` or `PROPTEST_RNG_SEED` is set. Failures are not written to the
@@ -151,7 +150,6 @@ fn assert_upgraded(scenario: &Scenario, trace: &Trace) {
     }
 }
 
-/// The parts of an outcome that do not concern requests.
 fn cluster_side_of_outcome(outcome: &Outcome) -> impl PartialEq + std::fmt::Debug + use<> {
     let outcome = outcome.clone();
     let upgrade = (outcome.upgrade.result, outcome.upgrade.seconds, outcome.upgrade.blocker, outcome.upgrade.steps);
@@ -180,8 +178,8 @@ proptest! {
         assert_trace_is_ordered(&outcome, &trace);
         // Check node versions only for strategies that upgrade every node. A custom plan may skip a node group, and
         // some strategies upgrade nothing.
-        let upgrades = CATALOG.iter().any(|tool| tool.entry.name == outcome.strategy && tool.target == TargetVersionUse::Needed);
-        if upgrades && outcome.upgrade.result == UpgradeResult::Completed {
+        let upgrades_all_nodes = CATALOG.iter().any(|tool| tool.entry.name == outcome.strategy && tool.target == TargetVersionUse::Needed);
+        if upgrades_all_nodes && outcome.upgrade.result == UpgradeResult::Completed {
             assert_upgraded(&scenario, &trace);
         }
         let again = run(&scenario, seed);
@@ -242,13 +240,12 @@ proptest! {
         prop_assume!(pair.is_some());
         let Some((without, with)) = pair else { unreachable!("assumed") };
         prop_assert_eq!(cluster_side_of_outcome(&without), cluster_side_of_outcome(&with));
-        // Only per-request mode distinguishes requests that are in flight at the end from those that the client
-        // abandoned, so neither count is compared.
-        let seen = |outcome: &Outcome| {
+        // Compare the request counts, except in-flight and abandoned ones, which only per-request mode tells apart.
+        let request_counts = |outcome: &Outcome| {
             let Requests { sent, lost, exposed_s, by_cause, .. } = outcome.requests.clone();
             (sent, lost, exposed_s, by_cause)
         };
-        prop_assert_eq!(seen(&without), seen(&with));
+        prop_assert_eq!(request_counts(&without), request_counts(&with));
     }
 
     #[test]
@@ -269,9 +266,9 @@ proptest! {
         let before = try_run(&parse_scenario(&plan.toml()), seed);
         prop_assume!(before.is_some());
         let Some(FinishedRun { outcome: before, .. }) = before else { unreachable!("assumed") };
-        // After the upgrade, the run waits for workloads to recover, possibly until the time limit.
-        let ended = before.sim_seconds < plan.horizon_s();
-        if ended && before.reasons.iter().all(|reason| reason.law != "limit") {
+        // Skip a run that lasted until its time limit, as one can while it waits for workloads after the upgrade.
+        let ended_early = before.sim_seconds < plan.horizon_s();
+        if ended_early && before.reasons.iter().all(|reason| reason.law != "limit") {
             let after = run(&parse_scenario(&plan.with_a_longer_horizon().toml()), seed);
             prop_assert_eq!((&before.digest, before.events), (&after.digest, after.events));
         }

@@ -22,7 +22,6 @@ pub struct RandomScenario {
     shared_pdb: Option<&'static str>,
     has_load_dependent_settings: bool,
     has_clients: bool,
-    /// Forces per-request mode for every client group.
     forces_per_request_mode: bool,
     /// Adds a concurrency limit that no pod ever reaches.
     has_unreached_limit: bool,
@@ -65,8 +64,8 @@ struct RandomClientGroup {
 struct RandomFault {
     kind: &'static str,
     target_index: u32,
-    /// When the fault starts. `Ok`: a time in seconds. `Err`: a selector for a node or node group, and the upgrade
-    /// phase of it that triggers the fault.
+    /// When the fault starts. `Ok` holds a time in seconds. `Err` holds a number that selects a node or node group, and
+    /// the name of the upgrade phase whose start triggers the fault.
     time_or_phase: Result<u32, (u8, &'static str)>,
     offset_secs: u32,
     duration: Option<&'static str>,
@@ -78,7 +77,6 @@ fn any_lines_from(alternatives: &'static [&'static [&'static str]]) -> impl Stra
     each.prop_map(|chosen| chosen.into_iter().flatten().collect())
 }
 
-/// The load balancer presets for Services, across all clouds.
 const LOAD_BALANCER_PRESETS: [&str; 9] =
     ["elb-classic", "nlb", "nlb-ip", "alb", "alb-ip", "google", "google-local", "google-http", "azure"];
 
@@ -242,7 +240,7 @@ const CONTROL_PLANE_FAULTS: &[&str] = &[
 const UPGRADE_PHASE_NAMES: &[&str] =
     &["premarked", "cordoned", "draining", "detaching", "transition", "booting", "joining", "gate", "soak"];
 
-/// The strategies that are built on the generic stage runner.
+/// The strategies that are implemented as a list of stages, like a custom upgrade plan.
 const STAGED_STRATEGIES: &[&str] = &[
     "kubeadm",
     "kubespray",
@@ -328,7 +326,6 @@ const ERROR_POLICIES: &[&[&str]] = &[&[
     "on_error = { drain = \"ignore\", api = \"ignore\", gate = \"ignore\" }",
 ]];
 
-/// Non-default settings that are specific to one strategy or a few.
 const TOOL_SETTINGS: &[(&str, &[&str])] = &[
     ("gke-blue-green", &["cancel_after = \"4m\"", "batch = 0", "rollback_after = \"20m\"\nrespect_pdb = true"]),
     ("gke-surge", &["maintenance_window_duration = \"4m\"", "drain_limit = \"3m\"\nmax_unavailable = 2"]),
@@ -455,17 +452,17 @@ impl RandomScenario {
         RandomScenario { has_clients: false, ..self.clone() }
     }
 
-    /// The same scenario without any way for requests to affect the cluster: no concurrency limits, and no processes
-    /// that exit once their requests finish. It has no virtual IP either: after a failover, the first client to
-    /// reconnect delays an API server's shutdown, and that can be a kube-proxy, which is simulated only for client
-    /// traffic.
+    /// The same scenario, changed so that client requests cannot affect the cluster. It has no concurrency limits and
+    /// no pods that wait for requests before they exit.
+    ///
+    /// It has no virtual IP for the API either. After a failover, the first client to reconnect delays an API server's
+    /// shutdown, and that can be a kube-proxy, which is simulated only if there is client traffic.
     pub fn without_feedback(&self) -> RandomScenario {
         let mut plan = RandomScenario { has_load_dependent_settings: false, horizon_s: 6 * 3600, ..self.clone() };
         plan.control_plane_settings.retain(|line| !VIRTUAL_IP_BALANCER_SETTINGS.contains(line));
         plan
     }
 
-    /// The same scenario without the workload settings that start with one of `keys`.
     fn without_settings(&self, keys: &[&str]) -> RandomScenario {
         let mut plan = self.clone();
         plan.apps.iter_mut().for_each(|app| app.settings.retain(|line| !keys.iter().any(|key| line.starts_with(key))));
@@ -500,7 +497,7 @@ impl RandomScenario {
         RandomScenario { has_unreached_limit: true, ..self.clone() }
     }
 
-    /// The same scenario with an extra client group, `a0/added`, before all others.
+    /// The same scenario with one more group of clients of the first workload, listed before all other groups.
     pub fn with_one_more_group(&self) -> RandomScenario {
         RandomScenario { has_extra_client_group: true, ..self.clone() }
     }
@@ -520,7 +517,6 @@ impl RandomScenario {
         RandomScenario { horizon_s: self.horizon_s * 3, ..self.clone() }
     }
 
-    /// Renders the scenario as TOML.
     pub fn toml(&self) -> String {
         let (minor, next) = self.version;
         let (to, patch) = if next { (minor + 1, 2) } else { (minor, 9) };

@@ -46,8 +46,8 @@ fn blue_green_rolls_back_during_drain_or_soak_without_new_nodes() {
             let launched = |fact: Fact| matches!(fact, Fact::MachineLaunched { .. });
             let after = trace.records[undone..].iter().filter(|record| launched(record.fact)).count();
             assert_eq!(after, 0, "{name} {when} needs no machine");
-            // Nodes 0 to 2 are the control plane, 3 to 5 the blue workers, 6 and 7 the clients, 8 to 10 the new control
-            // plane, and 11 on the green workers.
+            // After the rollback, all pods must be on the old (blue) workers, nodes 3 to 5. Nodes 0 to 2 and 8 to 10
+            // are the control plane, 6 and 7 the clients, and from 11 the new (green) workers.
             let hosts = final_pod_nodes(&trace);
             assert!(!hosts.is_empty() && hosts.iter().all(|node| (3..6).contains(&node.0)), "{name} {when}: {hosts:?}");
             let gone = |fact: Fact| matches!(fact, Fact::MachineStopping { node } if node.0 >= 11);
@@ -69,20 +69,22 @@ fn blue_green_cannot_roll_back_once_blue_is_deleted() {
 
 #[test]
 fn gke_rollback_ignores_pdbs_unless_respect_pdb_is_set() {
-    // Source: gcloud container node-pools rollback, --respect-pdb.
-    let lost = |respect: &str| {
+    // A GKE rollback ignores PodDisruptionBudgets by default. Source: gcloud container node-pools rollback,
+    // --respect-pdb.
+    let pdb_violations = |respect: &str| {
         let settings = ["strategy.cancel_after=\"4m\"", respect];
         run(&load_with_strategy("book-ch18", "gke-blue-green", &settings), 1).pdb_violations
     };
-    assert_eq!(lost("strategy.respect_pdb=true"), 0);
-    assert!(lost("strategy.respect_pdb=false") > 0);
+    assert_eq!(pdb_violations("strategy.respect_pdb=true"), 0);
+    assert!(pdb_violations("strategy.respect_pdb=false") > 0);
 }
 
 #[test]
 fn failed_eks_control_plane_update_rolls_back_before_any_node_group() {
-    // Source: EKS user guide, "Update existing cluster to new Kubernetes version".
-    let full = "fault=[{ kind = \"zone-capacity\", target = \"zone-3\", at = \"2m\", lasting = \"90m\" }]";
-    let (outcome, trace) = run_traced(&load_with_strategy("book-ch18", "eks-managed", &[full]), 1);
+    // EKS reverts a control-plane update that fails, here because a zone has no capacity. Source: EKS user guide,
+    // "Update existing cluster to new Kubernetes version".
+    let zone_full = "fault=[{ kind = \"zone-capacity\", target = \"zone-3\", at = \"2m\", lasting = \"90m\" }]";
+    let (outcome, trace) = run_traced(&load_with_strategy("book-ch18", "eks-managed", &[zone_full]), 1);
     let blocker = outcome.upgrade.blocker.as_deref().unwrap_or_default();
     assert!(blocker.contains("masters was rolled back"), "{blocker}");
     let workers = trace.records.iter().filter(|record| match record.fact {

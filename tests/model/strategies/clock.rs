@@ -16,8 +16,8 @@ fn same_seed_gives_the_same_trace_with_every_strategy() {
     }
 }
 
-/// When the last control-plane health check of `own-plan` passes, in seconds, with the polling interval
-/// `interval_setting`.
+/// Runs `scenarios/own-plan.toml` with the polling interval `interval_setting`, and returns when its last control-plane
+/// health check passes, in seconds.
 fn last_health_check_end_secs(interval_setting: &str, start: &str) -> f64 {
     let text =
         std::fs::read_to_string(path("own-plan")).expect("it is shipped").replace("every = \"15s\"", interval_setting);
@@ -33,8 +33,9 @@ fn polling_delays_each_health_check_by_less_than_one_interval() {
     let quick = last_health_check_end_secs("every = \"1s\"", "1m");
     for (period, every) in [(7.0, "every = \"7s\""), (15.0, "every = \"15s\""), (40.0, "every = \"40s\"")] {
         let slow = last_health_check_end_secs(every, "1m");
-        // Each of the three health checks needs two successes, and every failure restarts its polling interval.
-        let moved = slow - quick;
-        assert!((0.0..3.0 * period).contains(&moved), "{every}: {slow} s and {quick} s");
+        // Each of the three control-plane health checks needs two successes, and a failure restarts its polling
+        // interval. Slower polling delays each check by less than one interval.
+        let delay = slow - quick;
+        assert!((0.0..3.0 * period).contains(&delay), "{every}: {slow} s and {quick} s");
     }
 }

@@ -17,10 +17,11 @@ fn phase_seconds(outcome: &Outcome, unit: &str, phase: &str) -> f64 {
 
 #[test]
 fn kops_abandons_a_blocked_group_after_15_minutes_and_starts_the_next() {
-    // Source: kops pkg/instancegroups/instancegroups.go, rollingupdate.go: a drain error is not an "exitable" error.
-    let second = "node_pool=[{ name = \"clients\", count = 2, upgrade = false, runs_apps = false, in_load_balancer = false }, \
+    // After a drain error in group `a`, kOps continues with group `b`. Source: kops
+    // pkg/instancegroups/instancegroups.go, rollingupdate.go: a drain error is not an "exitable" error.
+    let pools = "node_pool=[{ name = \"clients\", count = 2, upgrade = false, runs_apps = false, in_load_balancer = false }, \
                   { name = \"a\", count = 1 }, { name = \"b\", count = 1, runs_apps = false }]";
-    let outcome = run(&load_with_strategy("stuck-pdb", "kops", &[second]), 1);
+    let outcome = run(&load_with_strategy("stuck-pdb", "kops", &[pools]), 1);
     assert_eq!(outcome.upgrade.result, UpgradeResult::Failed, "{:?}", outcome.upgrade.blocker);
     let drained = phase_seconds(&outcome, "a-1", "draining");
     assert!((900.0..=905.1).contains(&drained), "fifteen minutes and at most one sleep: {drained}");
@@ -36,17 +37,18 @@ fn kops_abandons_a_blocked_group_after_15_minutes_and_starts_the_next() {
 
 #[test]
 fn failing_kops_validation_stops_the_upgrade_within_30_s_of_its_timeout() {
-    // Source: kops pkg/instancegroups/instancegroups.go, validateClusterWithTimeout.
+    // kOps retries a failing validation every 30 s for 15 minutes. Source: kops pkg/instancegroups/instancegroups.go,
+    // validateClusterWithTimeout.
     let outcome = run(&load_with_strategy("book-ch18", "kops", &[DEAD_WORKER_FAULT_OVERRIDE]), 1);
     assert_eq!(outcome.upgrade.result, UpgradeResult::Failed, "{:?}", outcome.upgrade.blocker);
     let gate = longest_phase(&outcome, "gate");
     assert!((900.0..=930.0).contains(&gate), "{gate} s");
-    // Validation ignores a dead worker in another instance group.
-    let other = "node_pool=[{ name = \"a\", count = 1 }, { name = \"workers\", count = 3 }, \
+    // kOps's validation of one instance group ignores a dead worker in another group, here `z`.
+    let pools = "node_pool=[{ name = \"a\", count = 1 }, { name = \"workers\", count = 3 }, \
                  { name = \"z\", count = 1, upgrade = false, runs_apps = false }, \
                  { name = \"clients\", count = 2, upgrade = false, runs_apps = false, in_load_balancer = false }]";
     let dead = DEAD_WORKER_FAULT_OVERRIDE.replace("workers-3", "z-1");
-    let outcome = run(&load_with_strategy("book-ch18", "kops", &[other, &dead]), 1);
+    let outcome = run(&load_with_strategy("book-ch18", "kops", &[pools, &dead]), 1);
     assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{:?}", outcome.upgrade.blocker);
 }
 
@@ -81,7 +83,7 @@ const BLOCKED_DRAIN_RESULTS: [(&str, &[&str], UpgradeResult, Option<f64>); 36] =
     ("aks-auto-upgrade", &[], UpgradeResult::Failed, Some(1800.0)),
     ("karpenter-expiration", &[], UpgradeResult::Stalled, None),
     ("microk8s", &[], UpgradeResult::Stalled, None),
-    // Karpenter never selects the node, so nothing is drained.
+    // Karpenter does not disrupt a node with a pod that a PDB protects, so no drain starts.
     ("karpenter-drift", &[], UpgradeResult::Stalled, Some(0.0)),
     ("kops-1.15", &[], UpgradeResult::Stalled, None),
     ("kubeadm", &[], UpgradeResult::Stalled, None),
@@ -96,23 +98,26 @@ const BLOCKED_DRAIN_RESULTS: [(&str, &[&str], UpgradeResult, Option<f64>); 36] =
 
 #[test]
 fn blocked_drain_ends_with_each_tools_documented_result_and_timeout() {
-    for (name, settings, result, after) in BLOCKED_DRAIN_RESULTS {
+    for (name, settings, result, expected_secs) in BLOCKED_DRAIN_RESULTS {
         let mut settings = settings.to_vec();
         if name == "kubectl-drain" {
             settings.push("strategy.nodes=\"workers-3\"");
         }
         let outcome = run(&load_with_strategy("stuck-pdb", name, &settings), 1);
-        // eksctl has one timeout for all drains of a group.
+        // Sum the durations of all drains, because eksctl's timeout covers a whole node group.
         let drains = outcome.upgrade.steps.iter().filter(|step| step.phase == "draining");
         let total = drains.map(|step| step.end_s.unwrap_or(outcome.sim_seconds) - step.start_s).sum();
         let drained = if name == "eksctl" { total } else { longest_phase(&outcome, "draining") };
         assert_eq!(outcome.upgrade.result, result, "{name} {settings:?}: {:?}", outcome.upgrade.blocker);
-        match after {
-            // A blocked eviction is retried after up to 20 s, and a pod that is deleted despite the PDB takes up to its
-            // grace period to terminate.
-            Some(after) => {
+        match expected_secs {
+            // The drain should end after the expected time, plus up to 20 s for one eviction retry, plus the pod's
+            // grace period if it is deleted despite the PDB.
+            Some(expected_secs) => {
                 let slack = if result == UpgradeResult::Completed { 20.0 + 61.0 } else { 20.0 };
-                assert!((after - 1e-6..=after + slack).contains(&drained), "{name} {settings:?}: {drained} s");
+                assert!(
+                    (expected_secs - 1e-6..=expected_secs + slack).contains(&drained),
+                    "{name} {settings:?}: {drained} s"
+                );
             }
             None => {
                 let blocker = outcome.upgrade.blocker.as_deref().unwrap_or_default();
@@ -140,8 +145,9 @@ fn only_openshift_alerts_after_an_hour_of_blocked_drain() {
 
 #[test]
 fn overlapping_pdbs_block_evictions_but_not_deletions() {
-    // Source: kubernetes pkg/registry/core/pod/storage/eviction.go.
-    let second = "budget=[{ name = \"web-too\", apps = [\"web\"], min_available = 1 }]";
+    // The API server refuses to evict a pod that two PDBs select. Source: kubernetes
+    // pkg/registry/core/pod/storage/eviction.go.
+    let second_pdb = "budget=[{ name = \"web-too\", apps = [\"web\"], min_available = 1 }]";
     let ends = [
         (
             UpgradeResult::Failed,
@@ -171,7 +177,7 @@ fn overlapping_pdbs_block_evictions_but_not_deletions() {
     ];
     for (result, names) in ends {
         for name in names {
-            let outcome = run(&load_with_strategy("book-ch18", name, &[second]), 1);
+            let outcome = run(&load_with_strategy("book-ch18", name, &[second_pdb]), 1);
             assert_eq!(outcome.upgrade.result, result, "{name}: {:?}", outcome.upgrade.blocker);
         }
     }

@@ -114,7 +114,7 @@ fn violations_over_100_seeds_are_exactly_the_known_ones() {
     let mut wrong = String::new();
     for name in strategy_names() {
         let scenario = load_with_strategy("book-ch18", name, &[]);
-        let mut broken = BTreeSet::new();
+        let mut violated = BTreeSet::new();
         for seed in 1..=seeds {
             let outcome = run(&scenario, seed);
             assert_ne!(outcome.verdict, Verdict::Undecided, "{name}, seed {seed}: {:?}", outcome.reasons);
@@ -124,15 +124,16 @@ fn violations_over_100_seeds_are_exactly_the_known_ones() {
                 "{name}, seed {seed}: {:?}",
                 outcome.reasons
             );
-            broken.extend(found.into_iter().map(str::to_owned));
+            violated.extend(found.into_iter().map(str::to_owned));
         }
-        // Also fail if a known violation no longer occurs on any seed, because its stale entry would hide a regression.
-        if broken.iter().ne(allowed_violations(name)) {
+        // The invariants violated over all seeds must be exactly the known ones. A listed violation that no longer
+        // occurs fails too, because its entry would hide a regression.
+        if violated.iter().ne(allowed_violations(name)) {
             let source = KNOWN_VIOLATIONS
                 .iter()
                 .find(|breaks| breaks.strategy == name)
                 .map_or("no source", |breaks| breaks.citation);
-            wrong += &format!("{name}: {broken:?}, listed {:?} ({source})\n", allowed_violations(name));
+            wrong += &format!("{name}: {violated:?}, listed {:?} ({source})\n", allowed_violations(name));
         }
     }
     assert!(wrong.is_empty(), "{wrong}");

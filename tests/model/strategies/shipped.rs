@@ -17,7 +17,6 @@ fn strategy_file_name_prefix(strategy: &str) -> String {
     strategy.replace('.', "-")
 }
 
-/// What a scenario's opening comment expects.
 struct ExpectedResult {
     invariants_hold: bool,
     violated_invariants: BTreeSet<String>,
@@ -53,10 +52,10 @@ fn each_strategy_has_a_best_case_and_a_worst_case_scenario() {
     for strategy in CATALOG.iter().map(|strategy| strategy.entry.name) {
         let is_shown = |end: &str| names.contains(&format!("{}-{end}", strategy_file_name_prefix(strategy)));
         match strategy {
-            // These strategies are not upgrade tools and need no such scenarios. Custom plans are covered by
-            // `scenarios/own-plan.toml`.
+            // These strategies model no specific upgrade tool, so they need no best-case or worst-case scenario.
+            // `scenarios/own-plan.toml` covers custom plans.
             "none" | "by-hand" | "kubectl-drain" | "plan" | "runbook" => {}
-            // `big-bang` has only a worst-case scenario.
+            // The `big-bang` strategy has a worst-case scenario but no best-case one.
             "big-bang" => assert!(is_shown("worst"), "{strategy}"),
             _ => assert!(is_shown("best") && is_shown("worst"), "{strategy}"),
         }

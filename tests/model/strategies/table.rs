@@ -61,7 +61,7 @@ balancers. If a strategy cordons all old nodes before new ones are Ready, the
 load balancer has no targets and external requests fail.
 ";
 
-/// One strategy's row in both tables of the page.
+/// The simulated behaviour of one strategy, as shown in the tables of `src/strategy/differences.md`.
 struct StrategyRow {
     name: &'static str,
     blocked_drain: String,
@@ -79,13 +79,13 @@ struct StrategyRow {
 }
 
 fn format_minutes(seconds: f64) -> String {
-    // Add a second, so that a timeout that fires slightly early is not rounded down a whole minute.
+    // Round down to minutes, but add a second first, so that a timeout that fires slightly early keeps its value.
     let minutes = ((seconds + 1.0) / 60.0).floor();
     if minutes >= 120.0 { format!("{:.0}h", minutes / 60.0) } else { format!("{minutes:.0}m") }
 }
 
 fn blocked_drain_result(name: &str) -> String {
-    // The longest drain timeout of any strategy is one day.
+    // Simulate 48 hours, so that even the longest drain timeout of any strategy, one day, expires.
     let outcome = run(&load_with_strategy("stuck-pdb", name, &["limits.horizon=\"48h\""]), 1);
     let drained = longest_phase(&outcome, "draining");
     let open = outcome.upgrade.steps.iter().any(|step| step.phase == "draining" && step.end_s.is_none());
@@ -103,7 +103,6 @@ fn blocked_drain_result(name: &str) -> String {
     }
 }
 
-/// The peak number of nodes above the cluster's normal size.
 fn peak_extra_nodes(trace: &Trace) -> i64 {
     let (mut now, mut most) = (0, 0);
     for record in &trace.records {
@@ -166,10 +165,11 @@ fn upfront_cordon_column(trace: &Trace) -> &'static str {
     }
 }
 
-/// The `leader` and `API` columns: whether the etcd leader's node is stopped while it leads, and whether control-plane
-/// nodes leave the API load balancer before they stop.
+/// Returns two cells of the strategy comparison table: whether the tool stops the etcd leader's node while it leads,
+/// and whether it removes control-plane nodes from the API load balancer before they stop.
 fn leader_and_api_columns(trace: &Trace) -> (&'static str, &'static str) {
-    let (mut leader, mut cut, mut stopped): (Option<MasterId>, bool, Vec<u32>) = (None, false, Vec::new());
+    let (mut leader, mut stopped_the_leader, mut stopped): (Option<MasterId>, bool, Vec<u32>) =
+        (None, false, Vec::new());
     let (mut in_rotation, mut before, mut at_transition) = ([true; 3], 0, [None; 3]);
     for record in &trace.records {
         match record.fact {
@@ -182,7 +182,8 @@ fn leader_and_api_columns(trace: &Trace) -> (&'static str, &'static str) {
                 if !stopped.contains(&node) =>
             {
                 stopped.push(node);
-                // etcd transfers leadership on SIGTERM anyway, so check who led when the tool began replacing the node.
+                // etcd transfers leadership on SIGTERM anyway, so what counts is whether this node was the leader when
+                // the tool began to replace it.
                 cut |= at_transition[node as usize].unwrap_or(leader) == Some(MasterId(node));
                 before += usize::from(!in_rotation[node as usize]);
             }
@@ -198,7 +199,7 @@ fn leader_and_api_columns(trace: &Trace) -> (&'static str, &'static str) {
     (
         if stopped.is_empty() {
             "-"
-        } else if cut {
+        } else if stopped_the_leader {
             "cut"
         } else {
             "moved"
@@ -213,17 +214,17 @@ fn rollback_column(name: &str) -> &'static str {
         let strategy = CATALOG.iter().find(|strategy| strategy.entry.name == name).expect("it is listed");
         strategy.entry.settings.iter().any(|setting| setting.key == key)
     };
-    let goes_back =
+    let rolled_back =
         |outcome: &Outcome| outcome.upgrade.blocker.as_deref().is_some_and(|why| why.contains("rolled back"));
-    // A PDB that blocks every eviction triggers an automatic rollback, if the tool has one.
-    if goes_back(&run(&load_with_strategy("book-ch18", name, &["app.web.pdb.max_unavailable=0"]), 1)) {
+    // Block every eviction with a PDB. A tool that can roll back automatically then does so.
+    if rolled_back(&run(&load_with_strategy("book-ch18", name, &["app.web.pdb.max_unavailable=0"]), 1)) {
         return "tool";
     }
     if !has("cancel_after") {
         return "-";
     }
     let outcome = run(&load_with_strategy("book-ch18", name, &["strategy.cancel_after=\"2m\""]), 1);
-    if goes_back(&outcome) && outcome.requests.lost == 0 { "user" } else { "loses" }
+    if rolled_back(&outcome) && outcome.requests.lost == 0 { "user" } else { "loses" }
 }
 
 fn measure_strategy(name: &'static str) -> StrategyRow {

@@ -10,7 +10,6 @@ use std::process::{Command, Output};
 
 use serde_json::Value as Json;
 
-/// Runs the program in the root of the repository.
 fn run_rollproof(arguments: &[&str]) -> Output {
     let program = std::env::var_os("ROLLPROOF").expect("ROLLPROOF is the path of the program; use .ci/validators");
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");

@@ -28,10 +28,10 @@ fn schema_rejects_missing_keys_and_invalid_values() {
     let schema = jsonschema::validator_for(&result_schema_json()).expect("it is a JSON Schema");
     let sound = shipped_run_result("book-ch18", &[]);
     for key in sound.as_object().expect("an object").keys() {
-        let mut lacks = sound.clone();
-        lacks.as_object_mut().expect("an object").remove(key);
-        // Keys that may be null are optional in the schema.
-        assert!(!schema.is_valid(&lacks) || ["etcd", "extra_cost"].contains(&key.as_str()), "without {key}");
+        let mut without_key = sound.clone();
+        without_key.as_object_mut().expect("an object").remove(key);
+        // Removing a key must make the result invalid, except for the two nullable keys, which are optional.
+        assert!(!schema.is_valid(&without_key) || ["etcd", "extra_cost"].contains(&key.as_str()), "without {key}");
     }
     let mut wrong = sound.clone();
     wrong["verdict"] = "perhaps".into();

@@ -12,7 +12,6 @@ fn toml_to_json(text: &str) -> Json {
     toml::from_str(text).expect("the text is TOML")
 }
 
-/// Whether the scenario parser accepts the text.
 fn is_accepted_by_parser(text: &str) -> bool {
     let file = tempfile::Builder::new().suffix(".toml").tempfile().expect("a temporary file");
     std::fs::write(&file, text).expect("the file is written");

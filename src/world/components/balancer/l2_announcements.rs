@@ -25,8 +25,7 @@ pub(super) struct L2AnnouncementState {
     addresses: BTreeMap<AppId, L2ServiceAddress>,
     /// The nodes that could announce a Service address. Empty if no Service uses layer 2 announcements.
     nodes: IdVec<NodeId, L2AnnouncerNode>,
-    /// Whether the scenario has a CNI plugin workload. Without one, a node's pod network works as soon as the node is
-    /// up.
+    /// Whether the scenario has a CNI plugin workload. If not, a node's pod network works once the node is up.
     has_cni: bool,
 }
 
@@ -122,18 +121,17 @@ impl L2AnnouncementState {
         }
     }
 
-    /// Handles a pod starting or ceasing to serve, which matters for a layer 2 speaker (as in MetalLB) or the CNI
-    /// plugin.
+    /// Handles a pod that starts or stops serving, in case it is a layer 2 speaker (MetalLB) or the CNI plugin.
     pub(super) fn on_pod_changed(&mut self, pod: PodId, app: AppId, ctx: &mut Ctx<'_>) {
         let Some(node) = ctx.store.pods().now(pod).node else { return };
         let workload = &ctx.spec.apps[app];
         if workload.is_cni && ctx.serving.answers(pod) && self.nodes[node].pod_network_ready_at == Time::NEVER {
-            // Estimate that the CNI plugin needs its readiness probe's initial delay to set up routes. No better figure
-            // is available.
-            let at = ctx.now + workload.readiness.map_or(Span::ZERO, |probe| probe.initial_delay);
-            self.nodes[node].pod_network_ready_at = at;
+            // Estimate: the CNI plugin has set up the node's routes after the initial delay of its readiness probe. No
+            // better figure is available.
+            let ready_at = ctx.now + workload.readiness.map_or(Span::ZERO, |probe| probe.initial_delay);
+            self.nodes[node].pod_network_ready_at = ready_at;
             for &app in self.addresses.keys() {
-                ctx.at(at, Event::Balancer(BalancerEvent::AsksHealth { app, target: node.0 }));
+                ctx.at(ready_at, Event::Balancer(BalancerEvent::AsksHealth { app, target: node.0 }));
             }
         }
         if self.addresses.values().any(|address| address.spec.speaker == Some(app)) {
@@ -190,8 +188,8 @@ impl L2AnnouncementState {
         let winner = match address.spec.election {
             L2AnnouncerElection::Hash => self.elect_announcing_node(app, |_| true, ctx),
             L2AnnouncerElection::Lease => {
-                // If a webhook can reject Lease renewals, `is_beating` does not show whether the node reaches the API
-                // (renewals are then individual writes). In that case, assume that it does.
+                // A node reaches the API server if its Lease renewals succeed. `is_beating` does not track renewals
+                // when a webhook can reject them, so assume in that case that the node reaches it.
                 let reaches_api = |node| ctx.pulses.is_beating(node) || ctx.spec.asks_about_leases();
                 let holder = address.announcing_node.filter(|holder| self.can_announce(*holder, app, ctx));
                 holder.or_else(|| self.elect_announcing_node(app, reaches_api, ctx))

@@ -130,8 +130,8 @@ impl Balancers {
         self.apps[app].as_ref().map_or_else(announced, |balancer| balancer.group.active_targets())
     }
 
-    /// Updates `targets`, the previous result for `app`, to the targets that now get new connections
-    /// ([`Balancers::used`]). Returns the part that was replaced.
+    /// Updates `targets`, the list from the previous call for `app`, to the targets that now get new connections
+    /// ([`Balancers::used`]). Returns which range of the list changed.
     pub(crate) fn publish_targets(&mut self, app: AppId, targets: &mut Vec<LbTarget>) -> TargetListChange {
         if let Some(group) = self.target_group_mut(app) {
             return group.publish_active_targets(targets);

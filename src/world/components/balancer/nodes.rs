@@ -36,7 +36,6 @@ struct NodeTarget {
 #[derive(Clone, Debug, Default)]
 pub(super) struct NodeTargets {
     nodes: IdVec<NodeId, NodeTarget>,
-    /// Number of nodes that have been assigned a load balancer target index.
     assigned_index_count: u32,
     /// The store revision of the service controller's last node sync. With `None`, the next sync evaluates every node.
     synced_revision: Option<Revision>,

@@ -91,7 +91,7 @@ impl Cloud {
     pub(super) fn stop_counting_surge(&mut self, node: NodeId, ctx: &Ctx<'_>) {
         let pool = self.instances[node].pool;
         if !self.instances[node].detached {
-            // No surge ends here: the node group replaces an attached instance, so its size stays the same.
+            // The node group replaces an attached instance, so the group does not shrink and no surge ends.
             return;
         }
         let own = self.extra_capacity.surge_start_times.iter().position(|(surged, _)| *surged == node);

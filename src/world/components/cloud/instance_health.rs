@@ -21,7 +21,6 @@ struct FlappingLink {
 pub(super) struct InstanceHealth {
     /// The defect, if any, in each node group's current image.
     image_defects: Vec<(Option<PoolId>, InstanceDefect)>,
-    /// Instances launched from a defective image.
     instance_defects: Vec<(NodeId, InstanceDefect)>,
     /// Instances with a hanging-boot fault. The flag is true if a boot is hanging now.
     boot_hang_faults: Vec<(NodeId, bool)>,
@@ -95,7 +94,8 @@ impl Cloud {
         self.health.instance_defects.extend(flaw.map(|flaw| (node, flaw)));
     }
 
-    /// Makes an instance's current boot hang, or its next one if it is not booting.
+    /// Makes an instance's current boot hang, or its next one if it is not booting. `powered` says whether the
+    /// instance's host is already up, in which case it is not booting.
     pub fn boot_hangs(&mut self, node: NodeId, powered: bool) {
         let boots = !powered && self.instances[node].running;
         if boots {

@@ -122,8 +122,7 @@ impl Cloud {
         }
     }
 
-    /// Picks a zone with capacity for a new instance of `pool`, preferring `preferred_zone`, or returns why the launch
-    /// fails.
+    /// Picks a zone with capacity for a new instance, preferably `preferred_zone`, or returns why the launch fails.
     pub(super) fn pick_launch_zone(
         &self,
         pool: Option<PoolId>,

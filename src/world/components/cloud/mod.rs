@@ -115,8 +115,7 @@ pub struct Cloud {
     extra_capacity: SurgeCapacityUsage,
     launches: InstanceLaunchState,
     health: InstanceHealth,
-    /// Instances in graceful node shutdown. The option is `None` for a termination and `Some(wipe the disk)` for a
-    /// reboot.
+    /// Instances in graceful node shutdown, with `None` for a termination or `Some(wipes the disk)` for a reboot.
     shutting_down: Vec<(NodeId, Option<bool>)>,
     rebalancing: ZoneRebalancingState,
 }
@@ -138,7 +137,6 @@ impl Cloud {
         &self.instances
     }
 
-    /// An index of the instances by node group and position.
     pub(crate) fn instance_index(&self) -> &InstanceIndex {
         &self.instance_index
     }
@@ -192,9 +190,11 @@ impl Cloud {
         let same_place = |other: &&Instance| other.pool == old.pool && other.master == old.master;
         let incarnation = self.instances_in_group_slot(old.slot).filter(same_place).count() as u32;
         let version = old.pool.map_or(self.control_plane_template, |pool| self.pool_templates[pool]);
-        // Strip a `.N` suffix only from a replacement instance's label, because a real node name may contain dots too.
-        let first = old.label.rsplit_once('.').filter(|_| incarnation > 1).map_or(&*old.label, |(first, _)| first);
-        let label = format!("{first}.{incarnation}");
+        // Replacements are labelled `LABEL.N`. Strip that suffix only if the old instance is itself a replacement,
+        // because a real node name may contain dots too.
+        let base_label =
+            old.label.rsplit_once('.').filter(|_| incarnation > 1).map_or(&*old.label, |(base_label, _)| base_label);
+        let label = format!("{base_label}.{incarnation}");
         (Instance { version, label, detached: false, running: true, ..old.clone() }, incarnation)
     }
 
@@ -334,8 +334,7 @@ impl Cloud {
         }
     }
 
-    /// Reboots an instance. If `wiped`, its disk is erased, and a worker gets the version of its pool's current
-    /// template.
+    /// Reboots an instance. If `wiped`, its disk is erased, and a worker gets its pool's current template version.
     pub fn restart(&mut self, node: NodeId, wiped: bool, ctx: &mut Ctx<'_>) {
         let instance = &mut self.instances[node];
         if !instance.running {
@@ -361,8 +360,7 @@ impl Cloud {
         ctx.after(grace, Event::Cloud(CloudEvent::PodsLate(node)));
     }
 
-    /// Ends a graceful node shutdown's wait for pods and continues the shutdown. Does nothing if the instance is not
-    /// waiting.
+    /// If the instance is waiting for its pods in a graceful node shutdown, ends the wait and continues to shut down.
     pub fn stops(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let Some(place) = self.shutting_down.iter().position(|(other, _)| *other == node) else { return };
         let (_, again) = self.shutting_down.swap_remove(place);

@@ -1,6 +1,6 @@
 //! Automatic zone rebalancing. If two zones differ by two or more instances, a node group launches one in the smallest
-//! zone and then takes one in the largest out of the group. An actor drains and terminates that instance, because a
-//! drain needs the Kubernetes API.
+//! zone and then takes one in the largest out of the group. Draining and terminating that instance needs the Kubernetes
+//! API, so a simulated controller outside this module does it.
 //!
 //! Sources: Amazon EC2 Auto Scaling, rebalancing activities (AZRebalance); aws/containers-roadmap issue 1453, in which
 //! the surplus instances were terminated 21 s after the new ones were launched.
@@ -23,7 +23,6 @@ const ZONE_REBALANCE_REMOVAL_DELAY: Span = Span::secs(21);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct ZoneRebalancingState {
-    /// Node pools with a zone rebalancing scheduled.
     scheduled_pools: Vec<PoolId>,
     /// Running instances that were taken out of their node groups.
     removed_instances: Vec<NodeId>,
@@ -55,8 +54,7 @@ impl Cloud {
         self.instances.iter().take(older).any(|instance| instance.running && instance.pool == Some(pool))
     }
 
-    /// Schedules zone rebalancing if the pool needs it. Called when the pool's instances or the available capacity
-    /// change.
+    /// Schedules zone rebalancing if the pool needs it, after its instances or the available capacity changed.
     pub(super) fn schedule_rebalance(&mut self, pool: PoolId, ctx: &mut Ctx<'_>) {
         if !self.rebalancing.scheduled_pools.contains(&pool) && self.zone_to_rebalance_into(pool, ctx).is_some() {
             self.rebalancing.scheduled_pools.push(pool);

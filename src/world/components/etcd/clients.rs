@@ -13,7 +13,6 @@ use crate::world::store::ApiError;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PendingWrite {
     request: RequestId,
-    /// The member that received the write from the client.
     receiving_member: u8,
     deadline: Time,
     timeout_scheduled: bool,
@@ -33,10 +32,9 @@ enum EtcdWriteProgress {
 }
 
 impl Etcd {
-    /// Receives a client write at `member` and forwards it to the leader. Refuses the write if the member is stopped or
-    /// terminating.
+    /// Forwards a client write from `member` to the leader, or refuses it if the member is stopped or terminating.
     pub(super) fn accept_write(&mut self, member: usize, request: RequestId, ctx: &mut Ctx<'_>) {
-        if self.members.get(member).is_none_or(|me| me.process != EtcdProcessState::Up) {
+        if self.members.get(member).is_none_or(|state| state.process != EtcdProcessState::Up) {
             return ctx.notify(Notice::Etcd(EtcdNotice::Stored(request, Err(ApiError::Refused))));
         }
         let deadline = ctx.now + self.settings.request_timeout();
@@ -110,8 +108,7 @@ impl Etcd {
         }
     }
 
-    /// Schedules the timeout of every pending write. Called after a disruption, when no write is certain to commit in
-    /// time.
+    /// Schedules the timeout of every pending write, after a disruption that may keep it from committing in time.
     pub(super) fn schedule_all_write_timeouts(&mut self, ctx: &mut Ctx<'_>) {
         for which in 0..self.pending_writes.len() {
             self.schedule_write_timeout(which, ctx);

@@ -11,32 +11,32 @@ impl Etcd {
     /// Schedules the member's next Raft tick. Only in eager mode, in which tests simulate every tick as an event.
     pub(super) fn schedule_tick(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         if self.simulates_every_tick {
-            let me = &self.members[member];
-            let at = if ctx.now < me.first_tick_at {
-                me.first_tick_at
+            let state = &self.members[member];
+            let at = if ctx.now < state.first_tick_at {
+                state.first_tick_at
             } else {
-                me.nth_tick_after(ctx.now, 1, self.settings.tick_interval)
+                state.nth_tick_after(ctx.now, 1, self.settings.tick_interval)
             };
-            self.schedule_at(at, EtcdEvent::Tick { member: member as u8, start: me.start_count }, ctx);
+            self.schedule_at(at, EtcdEvent::Tick { member: member as u8, start: state.start_count }, ctx);
         }
     }
 
     /// Handles a Raft tick: a leader sends heartbeats and checks its quorum, and other members advance their election
     /// timers. Source: etcd `raft/raft.go`, `tickElection` and `tickHeartbeat`.
     pub(super) fn on_tick(&mut self, member: usize, start_count: u32, ctx: &mut Ctx<'_>) {
-        let me = &mut self.members[member];
-        if me.start_count != start_count || !me.is_running() {
+        let state = &mut self.members[member];
+        if state.start_count != start_count || !state.is_running() {
             return;
         }
-        me.election_elapsed_ticks += 1;
-        if me.is_leader() {
+        state.election_elapsed_ticks += 1;
+        if state.is_leader() {
             self.send_heartbeats(member, ctx);
-            let me = &mut self.members[member];
-            if me.election_elapsed_ticks >= self.settings.election_ticks {
-                me.election_elapsed_ticks = 0;
+            let state = &mut self.members[member];
+            if state.election_elapsed_ticks >= self.settings.election_ticks {
+                state.election_elapsed_ticks = 0;
                 self.check_quorum(member, ctx);
             }
-        } else if me.election_elapsed_ticks >= me.election_timeout_ticks
+        } else if state.election_elapsed_ticks >= state.election_timeout_ticks
             && self.membership_known_to(member).is_voter(member)
         {
             self.start_election(member, ctx);
@@ -45,9 +45,9 @@ impl Etcd {
     }
 
     fn send_heartbeats(&mut self, leader: usize, ctx: &mut Ctx<'_>) {
-        let me = &self.members[leader];
-        let term = me.hard_state.term;
-        let tick = ctx.now.since(me.first_tick_at).as_nanos() / self.settings.tick_interval.as_nanos();
+        let state = &self.members[leader];
+        let term = state.hard_state.term;
+        let tick = ctx.now.since(state.first_tick_at).as_nanos() / self.settings.tick_interval.as_nanos();
         for to in 0..self.members.len() {
             let hears = |leading: &super::leader_state::LeaderState| leading.streams[to].delivers_heartbeats();
             if self.members[leader].leader_state.as_ref().is_some_and(hears) && self.are_connected(leader, to) {
@@ -60,9 +60,10 @@ impl Etcd {
     /// Handles a heartbeat at follower `to`. Heartbeats are ignored until the follower has accepted the leader's first
     /// message on the replication stream, because that message already acts as a heartbeat.
     pub(super) fn on_heartbeat(&mut self, from: usize, to: usize, term: Term, tick: u64, ctx: &mut Ctx<'_>) {
-        let me = &self.members[to];
-        let follows = me.role == RaftRole::Follower && me.leader == Some(from as u8) && me.hard_state.term == term;
-        let wired = me.is_running() && self.has_network_path(from, to);
+        let state = &self.members[to];
+        let follows =
+            state.role == RaftRole::Follower && state.leader == Some(from as u8) && state.hard_state.term == term;
+        let wired = state.is_running() && self.has_network_path(from, to);
         let unheard =
             self.members[from].leader_state.as_ref().is_some_and(|leading| !leading.streams[to].delivers_heartbeats());
         if !follows || !wired || unheard {
@@ -84,15 +85,14 @@ impl Etcd {
 
     /// Handles the arrival of a log entry at follower `to` by resetting its election timer.
     pub(super) fn on_append(&mut self, from: usize, to: usize, term: Term, index: LogIndex, ctx: &mut Ctx<'_>) {
-        let me = &mut self.members[to];
-        let follows = me.is_running() && me.leader == Some(from as u8) && me.hard_state.term == term;
-        if follows && me.log.received_index(ctx.now) >= index {
-            me.reset_election_timer(ctx.now);
+        let state = &mut self.members[to];
+        let follows = state.is_running() && state.leader == Some(from as u8) && state.hard_state.term == term;
+        if follows && state.log.received_index(ctx.now) >= index {
+            state.reset_election_timer(ctx.now);
         }
     }
 
-    /// Handles a follower's acknowledgement, or the leader's own completed disk write, and commits the entries that a
-    /// quorum now has.
+    /// Handles a follower's acknowledgement or the leader's own disk write, and commits what a quorum now has.
     pub(super) fn on_append_ack(&mut self, from: usize, to: usize, term: Term, index: LogIndex, ctx: &mut Ctx<'_>) {
         let leader = &mut self.members[to];
         if leader.hard_state.term != term {
@@ -102,7 +102,7 @@ impl Etcd {
         let Some(leading) = &mut leader.leader_state else { return };
         if from != to {
             let stream = &mut leading.streams[from];
-            // Ignore an acknowledgement that was dropped from the stream when the link failed.
+            // Ignore an acknowledgement that was lost in transit when the link failed: the stream no longer has it.
             if stream.match_index_at(ctx.now) < index {
                 return;
             }

@@ -43,18 +43,18 @@ impl Etcd {
             VoteKind::Vote | VoteKind::HandOver => {
                 self.close_older_term_streams(member, term, ctx);
                 let settings = self.settings;
-                let me = &mut self.members[member];
-                me.log.truncate(me.log.received_index(ctx.now));
-                me.role = RaftRole::Candidate;
-                let durable = me.persist_hard_state(
+                let state = &mut self.members[member];
+                state.log.truncate(state.log.received_index(ctx.now));
+                state.role = RaftRole::Candidate;
+                let durable = state.persist_hard_state(
                     HardState { term, vote: Some(member as u8) },
                     member,
                     ctx.now,
                     &settings,
                     ctx,
                 );
-                me.resample_election_timeout(member, &settings, ctx);
-                me.reset_election_timer(ctx.now);
+                state.resample_election_timeout(member, &settings, ctx);
+                state.reset_election_timer(ctx.now);
                 self.begin_vote_count(member, vote_kind, term, ctx);
                 self.schedule_at(durable, EtcdEvent::Voted { member: member as u8, term }, ctx);
             }
@@ -85,13 +85,12 @@ impl Etcd {
         }
     }
 
-    /// Sends a candidate's vote requests once its vote for itself is durable. The only voter of a cluster becomes
-    /// leader instead.
+    /// Sends a candidate's vote requests once its own vote is durable. A cluster's only voter becomes leader instead.
     pub(super) fn on_own_vote_persisted(&mut self, member: usize, term: Term, ctx: &mut Ctx<'_>) {
-        let me = &self.members[member];
-        let ballot = me.campaign.filter(|ballot| ballot.term == term && ballot.vote_kind != VoteKind::Pre);
-        let saved = me.hard_state_writes.last().is_some_and(|(_, durable)| *durable <= ctx.now);
-        if me.role != RaftRole::Candidate || me.hard_state.term != term || ballot.is_none() || !saved {
+        let state = &self.members[member];
+        let ballot = state.campaign.filter(|ballot| ballot.term == term && ballot.vote_kind != VoteKind::Pre);
+        let saved = state.hard_state_writes.last().is_some_and(|(_, durable)| *durable <= ctx.now);
+        if state.role != RaftRole::Candidate || state.hard_state.term != term || ballot.is_none() || !saved {
             return;
         }
         self.history.record_vote(member, term, member);
@@ -126,14 +125,15 @@ impl Etcd {
         if term > mine {
             self.become_follower(to, term, None, ctx);
         }
-        let me = &self.members[to];
-        let free = me.hard_state.vote == Some(from as u8) || (me.hard_state.vote.is_none() && me.leader.is_none());
-        let granted = free && ballot.last_log_entry >= me.log.last_term_and_index(ctx.now);
+        let state = &self.members[to];
+        let free =
+            state.hard_state.vote == Some(from as u8) || (state.hard_state.vote.is_none() && state.leader.is_none());
+        let granted = free && ballot.last_log_entry >= state.log.last_term_and_index(ctx.now);
         if granted {
             let settings = self.settings;
-            let me = &mut self.members[to];
-            me.reset_election_timer(ctx.now);
-            me.persist_hard_state(HardState { term, vote: Some(from as u8) }, to, ctx.now, &settings, ctx);
+            let state = &mut self.members[to];
+            state.reset_election_timer(ctx.now);
+            state.persist_hard_state(HardState { term, vote: Some(from as u8) }, to, ctx.now, &settings, ctx);
             self.reschedule_election_timer(to, ctx);
         }
         // A new term or vote must be persisted before the response is sent.
@@ -143,8 +143,7 @@ impl Etcd {
         self.schedule_at(durable, EtcdEvent::Saved { from: to, to: from, ask: vote_kind, term, granted, start }, ctx);
     }
 
-    /// Sends a vote response once the voter's term and vote are durable, unless its process has stopped or restarted
-    /// since.
+    /// Sends a vote response once the voter's term and vote are durable, unless it has stopped or restarted since.
     pub(super) fn on_vote_persisted(&mut self, persisted_event: EtcdEvent, ctx: &mut Ctx<'_>) {
         let EtcdEvent::Saved { from, to, ask, term, granted, start } = persisted_event else { return };
         let voter = &self.members[usize::from(from)];
@@ -161,14 +160,14 @@ impl Etcd {
     }
 
     fn answer_pre_vote(&mut self, from: usize, to: usize, campaign: &Campaign, ctx: &mut Ctx<'_>) {
-        let me = &self.members[to];
-        let free = campaign.term > me.hard_state.term
-            || me.hard_state.vote == Some(from as u8)
-            || (me.hard_state.vote.is_none() && me.leader.is_none());
-        let granted = campaign.term >= me.hard_state.term
+        let state = &self.members[to];
+        let free = campaign.term > state.hard_state.term
+            || state.hard_state.vote == Some(from as u8)
+            || (state.hard_state.vote.is_none() && state.leader.is_none());
+        let granted = campaign.term >= state.hard_state.term
             && free
-            && campaign.last_log_entry >= me.log.last_term_and_index(ctx.now);
-        let term = me.hard_state.term;
+            && campaign.last_log_entry >= state.log.last_term_and_index(ctx.now);
+        let term = state.hard_state.term;
         let delay = self.settings.network_delay(
             ctx,
             to,
@@ -176,9 +175,10 @@ impl Etcd {
             RaftMessageKind::VoteResponse,
             vote_round_rng_key(VoteKind::Pre, campaign.term),
         );
-        // A pre-vote rejection carries the voter's term: a newer term ends the campaign, and an older one is ignored.
-        let asker = campaign.term - 1;
-        if granted || term == asker {
+        // A pre-vote asks for the candidate's term plus one. A rejection carries the voter's term: the campaign ends if
+        // that is newer than the candidate's, and the rejection is ignored if it is older.
+        let candidate_term = campaign.term - 1;
+        if granted || term == candidate_term {
             let answer = EtcdEvent::Answered {
                 from: to as u8,
                 to: from as u8,
@@ -187,24 +187,23 @@ impl Etcd {
                 granted,
             };
             self.schedule_after(delay, answer, ctx);
-        } else if term > asker {
+        } else if term > candidate_term {
             self.schedule_after(delay, EtcdEvent::Higher { to: from as u8, term }, ctx);
         }
     }
 
-    /// Returns whether a member ignores vote requests because it is the leader or has heard from one within the
-    /// election timeout.
+    /// Whether a member ignores vote requests, because it leads or heard from a leader within the election timeout.
     fn in_leader_lease(&self, member: usize, ctx: &Ctx<'_>) -> bool {
-        let me = &self.members[member];
-        if me.is_leader() {
+        let state = &self.members[member];
+        if state.is_leader() {
             return true;
         }
         let waited = if self.simulates_every_tick {
-            me.election_elapsed_ticks
+            state.election_elapsed_ticks
         } else {
-            me.election_ticks_elapsed(ctx.now, &self.settings)
+            state.election_ticks_elapsed(ctx.now, &self.settings)
         };
-        me.leader.is_some()
+        state.leader.is_some()
             && ((!self.simulates_every_tick && self.receives_heartbeats(member))
                 || waited < self.settings.election_ticks)
     }
@@ -224,12 +223,13 @@ impl Etcd {
         }
         let wired = self.can_deliver_message(from, to);
         let (members, quorum) = (self.membership_known_to(to).voter_count() as u32, self.quorum_size(to) as u32);
-        let me = &mut self.members[to];
+        let state = &mut self.members[to];
         let stands = match vote_kind {
-            VoteKind::Pre => me.role == RaftRole::PreCandidate && me.hard_state.term + 1 == term,
-            VoteKind::Vote | VoteKind::HandOver => me.role == RaftRole::Candidate && me.hard_state.term == term,
+            VoteKind::Pre => state.role == RaftRole::PreCandidate && state.hard_state.term + 1 == term,
+            VoteKind::Vote | VoteKind::HandOver => state.role == RaftRole::Candidate && state.hard_state.term == term,
         };
-        let Some(ballot) = me.campaign.as_mut().filter(|ballot| ballot.term == term && ballot.vote_kind == vote_kind)
+        let Some(ballot) =
+            state.campaign.as_mut().filter(|ballot| ballot.term == term && ballot.vote_kind == vote_kind)
         else {
             return;
         };
@@ -250,13 +250,13 @@ impl Etcd {
     }
 
     fn can_deliver_message(&self, from: usize, to: usize) -> bool {
-        let (sender, me) = (&self.members[from], &self.members[to]);
-        me.is_running() && self.has_network_path(from, to) && !me.removed && !sender.removed
+        let (sender, state) = (&self.members[from], &self.members[to]);
+        state.is_running() && self.has_network_path(from, to) && !state.removed && !sender.removed
     }
 
     pub(super) fn on_higher_term(&mut self, member: usize, term: Term, ctx: &mut Ctx<'_>) {
-        let me = &self.members[member];
-        if me.is_running() && me.network_up && !me.removed && term > me.hard_state.term {
+        let state = &self.members[member];
+        if state.is_running() && state.network_up && !state.removed && term > state.hard_state.term {
             self.become_follower(member, term, None, ctx);
         }
     }
@@ -267,37 +267,36 @@ impl Etcd {
         self.step_down(member, ctx);
         self.close_older_term_streams(member, term, ctx);
         let settings = self.settings;
-        let me = &mut self.members[member];
-        if term > me.hard_state.term {
-            me.log.truncate(me.log.received_index(ctx.now));
-            me.persist_hard_state(HardState { term, vote: None }, member, ctx.now, &settings, ctx);
+        let state = &mut self.members[member];
+        if term > state.hard_state.term {
+            state.log.truncate(state.log.received_index(ctx.now));
+            state.persist_hard_state(HardState { term, vote: None }, member, ctx.now, &settings, ctx);
         }
-        me.role = RaftRole::Follower;
-        me.campaign = None;
-        me.leader = leader.map(|leader| leader as u8);
-        me.reset_election_timer(ctx.now);
-        me.resample_election_timeout(member, &settings, ctx);
+        state.role = RaftRole::Follower;
+        state.campaign = None;
+        state.leader = leader.map(|leader| leader as u8);
+        state.reset_election_timer(ctx.now);
+        state.resample_election_timeout(member, &settings, ctx);
         self.reschedule_election_timer(member, ctx);
     }
 
-    /// Makes the election winner the leader and appends an empty entry, which must be committed before the leader
-    /// serves requests.
+    /// Makes the election winner the leader. It appends an empty entry, and serves requests once that is committed.
     fn become_leader(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         let term = self.members[member].hard_state.term;
         self.history.record_leader(member, term);
         let members = self.members.len();
-        let me = &mut self.members[member];
-        me.role = RaftRole::Leader;
-        me.leader = Some(member as u8);
-        me.campaign = None;
-        me.timer_generation += 1;
-        me.election_elapsed_ticks = 0;
-        let first = me.log.last_index() + 1;
-        me.leader_state = Some(LeaderState::new(ctx.now, first, members));
+        let state = &mut self.members[member];
+        state.role = RaftRole::Leader;
+        state.leader = Some(member as u8);
+        state.campaign = None;
+        state.timer_generation += 1;
+        state.election_elapsed_ticks = 0;
+        let first = state.log.last_index() + 1;
+        state.leader_state = Some(LeaderState::new(ctx.now, first, members));
         let fsync = self.sample_fsync(ctx, member, DiskWriteKind::Entry, first);
-        let me = &mut self.members[member];
-        let durable = (ctx.now + fsync).max(me.log.last_entry_durable_at());
-        me.log.append(term, ctx.now, durable);
+        let state = &mut self.members[member];
+        let durable = (ctx.now + fsync).max(state.log.last_entry_durable_at());
+        state.log.append(term, ctx.now, durable);
         self.schedule_leader_self_ack(member, first, durable, ctx);
         for to in 0..self.members.len() {
             self.open_replication_stream(member, to, true, ctx);

@@ -44,8 +44,8 @@ impl Etcd {
 
     /// Sets a minimum fsync latency for the member's disk. Zero restores normal latency.
     pub fn set_slow_disk(&mut self, member: MasterId, fsync: Span, ctx: &mut Ctx<'_>) {
-        let Some(me) = self.members.get_mut(member.0 as usize) else { return };
-        me.min_fsync_latency = fsync;
+        let Some(state) = self.members.get_mut(member.0 as usize) else { return };
+        state.min_fsync_latency = fsync;
         self.replay_isolated_election_timeouts(ctx);
         if self.members[member.0 as usize].is_leader() {
             self.reschedule_leader_timers(member.0 as usize, ctx);
@@ -59,15 +59,15 @@ impl Etcd {
     /// member is the leader, or there is no leader, cuts the path to the next connected member instead.
     pub fn cut_from_leader(&mut self, member: MasterId, ctx: &mut Ctx<'_>) {
         self.replay_isolated_election_timeouts(ctx);
-        let (me, all) = (member.0 as usize, self.members.len());
+        let (state, all) = (member.0 as usize, self.members.len());
         let other = match self.reported_status.leader {
-            Some((leader, _)) if usize::from(leader) != me => Some(usize::from(leader)),
-            _ => (1..all).map(|step| (me + step) % all).find(|other| self.are_connected(me, *other)),
+            Some((leader, _)) if usize::from(leader) != state => Some(usize::from(leader)),
+            _ => (1..all).map(|step| (state + step) % all).find(|other| self.are_connected(state, *other)),
         };
-        if let Some(other) = other.filter(|_| me < all) {
-            self.close_replication_stream(other, me, StreamCloseReason::LinkDown, ctx);
-            self.close_replication_stream(me, other, StreamCloseReason::LinkDown, ctx);
-            self.partitioned_pairs.push((me as u8, other as u8));
+        if let Some(other) = other.filter(|_| state < all) {
+            self.close_replication_stream(other, state, StreamCloseReason::LinkDown, ctx);
+            self.close_replication_stream(state, other, StreamCloseReason::LinkDown, ctx);
+            self.partitioned_pairs.push((state as u8, other as u8));
             self.schedule_all_write_timeouts(ctx);
             self.refresh_connectivity(ctx);
         }
@@ -77,10 +77,10 @@ impl Etcd {
     /// Restores every network path that `cut_from_leader` cut for this member.
     pub fn mend_paths(&mut self, member: MasterId, ctx: &mut Ctx<'_>) {
         self.replay_isolated_election_timeouts(ctx);
-        let me = member.0 as usize;
-        self.partitioned_pairs.retain(|(one, _)| usize::from(*one) != me);
-        if me < self.members.len() {
-            self.open_replication_streams_of(me, ctx);
+        let state = member.0 as usize;
+        self.partitioned_pairs.retain(|(one, _)| usize::from(*one) != state);
+        if state < self.members.len() {
+            self.open_replication_streams_of(state, ctx);
             self.refresh_connectivity(ctx);
         }
         self.report_status_changes(ctx);
@@ -96,24 +96,26 @@ impl Etcd {
 
     /// Corrupts the member's data on disk. The process keeps running, but its next start fails.
     pub fn corrupt(&mut self, member: MasterId) {
-        if let Some(me) = self.members.get_mut(member.0 as usize) {
-            me.corrupt = true;
+        if let Some(state) = self.members.get_mut(member.0 as usize) {
+            state.corrupt = true;
         }
     }
 
     /// Repairs the member's corrupt data, and starts the process if the corruption had prevented it from starting.
     pub fn mend_data(&mut self, member: MasterId, ctx: &mut Ctx<'_>) {
-        let Some(me) = self.members.get_mut(member.0 as usize) else { return };
-        me.corrupt = false;
-        if let Some(version) = me.version_awaiting_repair.take() {
+        let Some(state) = self.members.get_mut(member.0 as usize) else { return };
+        state.corrupt = false;
+        if let Some(version) = state.version_awaiting_repair.take() {
             self.start(member, version, ctx);
         }
     }
 
-    /// Returns how many times the member's process has started, or `None` if corrupt data is preventing it from
-    /// starting.
+    /// Returns how often the member's process has started, or `None` if corrupt data keeps it from starting.
     pub(crate) fn process_start_count_unless_corrupt(&self, member: MasterId) -> Option<u32> {
-        self.members.get(member.0 as usize).filter(|me| me.version_awaiting_repair.is_none()).map(|me| me.start_count)
+        self.members
+            .get(member.0 as usize)
+            .filter(|state| state.version_awaiting_repair.is_none())
+            .map(|state| state.start_count)
     }
 
     /// Returns whether corrupt data prevents the member from starting. If so, records a trace event and saves `version`
@@ -129,8 +131,8 @@ impl Etcd {
 
     /// Cancels the start that would follow a repair of the member's corrupt data.
     pub(super) fn cancel_start_after_repair(&mut self, member: MasterId) {
-        if let Some(me) = self.members.get_mut(member.0 as usize) {
-            me.version_awaiting_repair = None;
+        if let Some(state) = self.members.get_mut(member.0 as usize) {
+            state.version_awaiting_repair = None;
         }
     }
 }

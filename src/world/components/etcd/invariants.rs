@@ -45,7 +45,7 @@ pub enum RaftViolation {
         /// The index of the deleted or overwritten entry.
         index: u64,
     },
-    /// A leader committed an entry from an earlier term by counting replicas, which Raft forbids.
+    /// A leader committed an entry of an earlier term by counting its replicas. Raft allows that only for its own term.
     #[error("etcd leader {member} directly committed entry {index} from term {term}, which is not its current term")]
     CommitOfOwnTerm {
         /// The leader that committed an entry of an earlier term by counting replicas.
@@ -99,7 +99,6 @@ pub(super) struct RaftSafetyHistory {
     leader_by_term: Vec<(Term, u8)>,
     votes: Vec<(Term, u8, u8)>,
     committed_log: RaftLog,
-    /// The voting members at the time of the last commit.
     pub(super) voters_at_last_commit: EtcdMemberSet,
     last_acknowledged: Option<(LogIndex, Term)>,
     first_violation: Option<RaftViolation>,
@@ -120,7 +119,6 @@ impl RaftSafetyHistory {
         }
     }
 
-    /// Creates the history of a cluster that was restored from a snapshot.
     pub(super) fn after_restore(term: Term, voters: EtcdMemberSet, now: Time) -> RaftSafetyHistory {
         let mut committed = RaftLog::default();
         committed.append(term, now, now);
@@ -153,8 +151,7 @@ impl RaftSafetyHistory {
         self.votes.push((term, voter as u8, candidate as u8));
     }
 
-    /// Records that the leader of term `leader_term` committed `log` up to `upto`, and checks this against earlier
-    /// commits.
+    /// Records that the leader of `leader_term` committed `log` up to `upto`, and checks it against earlier commits.
     pub(super) fn record_commit(&mut self, leader: usize, log: &RaftLog, upto: LogIndex, leader_term: Term, now: Time) {
         if let Some(term) = log.term_at(upto).filter(|term| *term != leader_term) {
             self.first_violation.get_or_insert(RaftViolation::CommitOfOwnTerm {
@@ -190,15 +187,15 @@ impl RaftSafetyHistory {
 impl Etcd {
     /// Checks that each leader's log still contains its previous last entry, and records the current last entry.
     pub(super) fn check_leader_append_only(&mut self, now: Time) {
-        for (member, me) in self.members.iter_mut().enumerate() {
-            let Some(leading) = &mut me.leader_state else { continue };
+        for (member, state) in self.members.iter_mut().enumerate() {
+            let Some(leading) = &mut state.leader_state else { continue };
             let (term, index) = leading.last_checked_entry;
-            if me.log.term_at(index) != Some(term) {
+            if state.log.term_at(index) != Some(term) {
                 self.history
                     .first_violation
                     .get_or_insert(RaftViolation::LeaderAppendOnly { member: member as u32, index });
             }
-            leading.last_checked_entry = me.log.last_term_and_index(now);
+            leading.last_checked_entry = state.log.last_term_and_index(now);
         }
     }
 
@@ -219,18 +216,18 @@ impl Etcd {
         {
             return Err(RaftViolation::AcknowledgedIsStored { index });
         }
-        for (member, me) in self.members.iter().enumerate() {
-            let same = me.log.common_prefix_end(committed);
-            if me.commit_index(self.now) > same {
+        for (member, state) in self.members.iter().enumerate() {
+            let same = state.log.common_prefix_end(committed);
+            if state.commit_index(self.now) > same {
                 return Err(RaftViolation::StateMachineSafety { member: member as u32, index: same + 1 });
             }
         }
         let leaders = (0..self.members.len()).filter(|member| self.members[*member].is_leader());
         if let Some(newest) = leaders.max_by_key(|member| self.members[*member].hard_state.term) {
-            let me = &self.members[newest];
-            let same = me.log.common_prefix_end(committed);
+            let state = &self.members[newest];
+            let same = state.log.common_prefix_end(committed);
             let committed_before =
-                committed.term_at(committed.last_index()).is_some_and(|term| term <= me.hard_state.term);
+                committed.term_at(committed.last_index()).is_some_and(|term| term <= state.hard_state.term);
             if committed_before && same < committed.last_index() {
                 return Err(RaftViolation::LeaderCompleteness { member: newest as u32, index: same + 1 });
             }
@@ -255,8 +252,9 @@ impl Etcd {
         let holds = |log: &RaftLog| log.common_prefix_end(committed).min(log.durable_index(self.now)) >= index;
         let voters = self.history.voters_at_last_commit;
         let voting = self.members.iter().enumerate().filter(|(member, _)| voters & (1 << member) != 0);
-        let disks = voting.filter(|(_, me)| holds(&me.log)).count();
-        // Compute the majority separately here, so that this check is independent of the quorum code under test.
+        let disks = voting.filter(|(_, state)| holds(&state.log)).count();
+        // A committed entry must be on a majority of the voters' disks. This does not call the model's quorum code,
+        // which is under test.
         if disks <= voters.count_ones() as usize / 2 {
             return Err(RaftViolation::CommittedIsDurable { index, disks: disks as u32 });
         }

@@ -17,7 +17,6 @@ pub(super) enum ReplicationStreamState {
 /// A follower's acknowledgement of log entries, which may still be in transit.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct AppendAck {
-    /// The highest log index that is acknowledged.
     pub(super) index: LogIndex,
     /// When the follower has persisted the entries and sends the acknowledgement.
     pub(super) durable_at: Time,
@@ -85,8 +84,7 @@ impl ReplicationStream {
         self.acks.iter().rev().map(|ack| ack.arrives_at).find(|at| *at <= now).unwrap_or(Time::ZERO)
     }
 
-    /// Discards acknowledgements that have arrived, except the newest, whose time shows when the follower was last
-    /// active.
+    /// Discards the acknowledgements that have arrived, except the newest, which shows the follower's last activity.
     #[inline]
     pub(super) fn prune_acks(&mut self, now: Time) {
         if let Some(newest) = drop_leading_done_items_but_last(&mut self.acks, |ack| ack.arrives_at <= now) {
@@ -113,8 +111,7 @@ pub(super) struct LeaderState {
     /// The log index and time of the scheduled commit event, if there is one.
     pub(super) next_commit: Option<(LogIndex, Time)>,
     pub(super) quorum_check_scheduled: bool,
-    /// The term and index of the leader's last entry at the previous invariant check. Used to verify that a leader only
-    /// appends.
+    /// The term and index of the leader's last entry at the previous safety check, to verify that it only appends.
     pub(super) last_checked_entry: (Term, LogIndex),
 }
 

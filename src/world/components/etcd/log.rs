@@ -125,8 +125,7 @@ impl RaftLog {
         self.last_index
     }
 
-    /// Returns the index and arrival time of each in-transit entry. `after` is the index of the last entry already
-    /// received.
+    /// Returns the index and arrival time of each entry in transit. `after` is the last index already received.
     pub(super) fn entries_in_transit(&self, after: LogIndex) -> Vec<(LogIndex, Time)> {
         let later = self.writes.iter().filter(|write| write.first_index > after);
         later.flat_map(|write| (write.first_index..=write.last_index).map(|index| (index, write.arrives_at))).collect()

@@ -14,8 +14,7 @@ pub(super) enum EtcdProcessState {
     Down,
     /// The process is running and accepts client requests.
     Up,
-    /// The process received SIGTERM and is waiting for its clients. It still takes part in Raft but rejects new
-    /// requests.
+    /// The process got SIGTERM and waits for its clients. It still takes part in Raft but rejects new requests.
     Draining,
     /// Client connections are closed. The process transfers leadership if it is the leader, and then exits.
     Exiting,
@@ -83,8 +82,7 @@ pub(super) struct Member {
     pub(super) version: Version,
     /// Whether an API server has watches open on this member. Watches never close on their own.
     pub(super) has_open_watches: bool,
-    /// Number of times the process has started. Events carry this number so that those of an earlier process are
-    /// ignored.
+    /// Number of times the process has started. Events carry it, so that those of an earlier process are ignored.
     pub(super) start_count: u32,
     pub(super) first_tick_at: Time,
     pub(super) pre_vote: bool,
@@ -102,8 +100,7 @@ pub(super) struct Member {
     pub(super) election_timer_reset_at: Time,
     /// Number of ticks by which the election timer was fast-forwarded after startup.
     pub(super) fast_forwarded_ticks: u32,
-    /// When the election timer was fast-forwarded after startup. Only a timer reset from then on undoes the
-    /// fast-forward.
+    /// When the election timer was fast-forwarded after startup. Only a timer reset from then on undoes that.
     pub(super) fast_forwarded_at: Time,
     pub(super) election_timeout_ticks: u32,
     /// Number of times the randomized Raft election timeout has been sampled in the current term.
@@ -269,8 +266,7 @@ impl Member {
     pub(super) fn crash(&mut self, now: Time) {
         self.process = EtcdProcessState::Down;
         self.log.drop_unsynced(now);
-        // The commit index may cover entries that were not yet persisted. The member will learn it again from the
-        // leader.
+        // The commit index may cover entries that the crash lost. The member learns it again from the leader.
         self.commit_index = self.commit_index.min(self.log.last_index());
         self.leader_commit_index = self.leader_commit_index.min(self.log.last_index());
         self.hard_state_writes.retain(|(_, durable)| *durable <= now);

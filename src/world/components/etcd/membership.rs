@@ -139,7 +139,6 @@ impl Etcd {
         known.map_or_else(MembershipConfig::default, |(_, config)| *config)
     }
 
-    /// Returns the most recently committed membership configuration.
     pub(super) fn latest_membership(&self) -> MembershipConfig {
         self.configs.last().map_or_else(MembershipConfig::default, |(_, config)| *config)
     }
@@ -166,8 +165,7 @@ impl Etcd {
         self.cluster_version.effective_at(self.now)
     }
 
-    /// Allocates an id for a new member without adding it to the cluster. Returns `None` if `MEMBERS_MAX` ids are
-    /// already allocated.
+    /// Allocates an id for a new member without adding it to the cluster, or returns `None` after `MEMBERS_MAX` ids.
     pub fn add_place(&mut self, ctx: &mut Ctx<'_>) -> Option<MasterId> {
         let place = self.members.len();
         if place >= super::MEMBERS_MAX as usize {
@@ -287,7 +285,7 @@ impl Etcd {
         if left == 0 || self.count_started_members(rest) < left / 2 + 1 {
             return Err(MemberRefusal::NotEnoughStarted);
         }
-        // Removing an unreachable member is allowed, because it is not part of the active quorum.
+        // etcd always allows removing an unreachable member, which does not contribute to the active quorum.
         if member != receiving_member && !self.are_connected(receiving_member, member) {
             return Ok(());
         }
@@ -298,7 +296,8 @@ impl Etcd {
     }
 
     fn count_started_members(&self, set: EtcdMemberSet) -> usize {
-        let started = |(member, me): &(usize, &super::member::Member)| set & (1 << member) != 0 && me.has_ever_started;
+        let started =
+            |(member, state): &(usize, &super::member::Member)| set & (1 << member) != 0 && state.has_ever_started;
         self.members.iter().enumerate().filter(started).count()
     }
 
@@ -355,18 +354,17 @@ impl Etcd {
         self.refresh_connectivity(ctx);
     }
 
-    /// Disconnects a removed member from all peers. Its process exits shortly afterwards if it has learned of its
-    /// removal.
+    /// Disconnects a removed member from all peers. If it has learned of its removal, its process exits soon.
     fn disconnect_removed_member(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         let knows = self.receives_heartbeats(member) || self.members[member].is_leader();
         for other in 0..self.members.len() {
             self.close_replication_stream(other, member, StreamCloseReason::LinkDown, ctx);
             self.close_replication_stream(member, other, StreamCloseReason::LinkDown, ctx);
         }
-        let me = &mut self.members[member];
-        me.removed = true;
-        if knows && me.is_running() {
-            let event = EtcdEvent::Expelled { member: member as u8, start: me.start_count };
+        let state = &mut self.members[member];
+        state.removed = true;
+        if knows && state.is_running() {
+            let event = EtcdEvent::Expelled { member: member as u8, start: state.start_count };
             self.schedule_after(REMOVED_MEMBER_EXIT_DELAY, event, ctx);
         }
         self.schedule_all_write_timeouts(ctx);
@@ -394,8 +392,8 @@ impl Etcd {
         let known = self.cluster_version();
         let config = self.latest_membership();
         let members = || self.members.iter().enumerate().filter(|(member, _)| config.contains(*member));
-        let oldest = members().map(|(_, me)| without_patch_number(me.version)).min();
-        let next = oldest.filter(|oldest| *oldest > known && members().all(|(_, me)| me.is_running()));
+        let oldest = members().map(|(_, state)| without_patch_number(state.version)).min();
+        let next = oldest.filter(|oldest| *oldest > known && members().all(|(_, state)| state.is_running()));
         let round = (self.now + Span::nanos(1)).next_tick(Time::ZERO, ETCD_VERSION_CHECK_INTERVAL);
         self.cluster_version =
             EtcdClusterVersion { current: known, pending_increase: next.map(|version| (version, round)) };

@@ -87,7 +87,7 @@ pub enum EtcdEvent {
     Higher { to: u8, term: u32 },
     /// The leader's first message on a new replication stream arrives at member `to`.
     Probed { from: u8, to: u8, term: u32 },
-    /// Follower `to` has received the log entries that it was missing.
+    /// Follower `to` has caught up: it has received the log entries that it was missing from leader `from`.
     Joined { from: u8, to: u8, term: u32 },
     /// The leader learns that a quorum has persisted its next uncommitted entry.
     Committed { member: u8, alarm: u32 },
@@ -280,8 +280,7 @@ impl Etcd {
     pub fn propose(&mut self, member: MasterId, request: RequestId, ctx: &mut Ctx<'_>) {
         self.replay_isolated_election_timeouts(ctx);
         self.accept_write(member.0 as usize, request, ctx);
-        // A write can change the leader or quorum status only if a voter is isolated and its election timer may have
-        // expired.
+        // A write changes the leader or quorum status only if an isolated voter's election timer may have expired.
         if self.isolated_voters != 0 {
             self.report_status_changes(ctx);
         }
@@ -290,7 +289,7 @@ impl Etcd {
     /// Returns whether a commit cannot change the reported cluster status: every member is either serving or stopped,
     /// none is isolated, and no membership change is pending.
     fn commits_cannot_change_cluster_status(&self) -> bool {
-        let serves = |(member, me): (usize, &Member)| match me.process {
+        let serves = |(member, state): (usize, &Member)| match state.process {
             EtcdProcessState::Up => self.reported_status.serving & (1 << member) != 0,
             EtcdProcessState::Draining | EtcdProcessState::Exiting => false,
             EtcdProcessState::Down => true,
@@ -331,10 +330,11 @@ impl Etcd {
     /// Sets whether an API server has watches open on this member. After SIGTERM, a member with no watches and no
     /// in-flight requests does not wait for clients.
     pub fn watched(&mut self, member: MasterId, watched: bool, ctx: &mut Ctx<'_>) {
-        let Some(me) = self.members.get_mut(member.0 as usize).filter(|me| me.has_open_watches != watched) else {
+        let Some(state) = self.members.get_mut(member.0 as usize).filter(|state| state.has_open_watches != watched)
+        else {
             return;
         };
-        me.has_open_watches = watched;
+        state.has_open_watches = watched;
         self.replay_isolated_election_timeouts(ctx);
         self.report_status_changes(ctx);
     }
@@ -446,7 +446,8 @@ impl Etcd {
         self.finish_idle_client_drains(ctx);
         self.check_leader_append_only(ctx.now);
         let group = self.latest_membership();
-        let is_up = |(member, me): &(usize, &Member)| group.is_voter(*member) && me.is_running() && me.network_up;
+        let is_up =
+            |(member, state): &(usize, &Member)| group.is_voter(*member) && state.is_running() && state.network_up;
         let up = self.members.iter().enumerate().filter(is_up).count() as u32;
         let voters = group.voter_count() as u32;
         let shown = ReportedEtcdStatus {

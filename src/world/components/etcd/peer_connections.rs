@@ -12,8 +12,7 @@ use super::{Etcd, EtcdEvent};
 use crate::base::Time;
 use crate::world::messages::effects::Ctx;
 
-/// Why a replication stream from the leader to a follower ends. Determines which in-flight messages are still
-/// delivered.
+/// Why the leader's replication stream to a follower ends, which determines the messages that are still delivered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum StreamCloseReason {
     /// The leader stopped or stepped down. Messages that it already sent are still delivered.
@@ -50,21 +49,21 @@ impl Etcd {
     #[inline(never)]
     fn replay_campaigns_while_isolated(&mut self, member: usize, ctx: &Ctx<'_>) {
         let settings = self.settings;
-        let me = &mut self.members[member];
-        while me.is_running() && !me.is_leader() && me.election_deadline(&settings) <= ctx.now {
-            let at = me.election_deadline(&settings);
-            me.reset_election_timer(at);
-            me.leader = None;
-            me.campaign = None;
-            if me.pre_vote {
-                me.role = RaftRole::PreCandidate;
+        let state = &mut self.members[member];
+        while state.is_running() && !state.is_leader() && state.election_deadline(&settings) <= ctx.now {
+            let at = state.election_deadline(&settings);
+            state.reset_election_timer(at);
+            state.leader = None;
+            state.campaign = None;
+            if state.pre_vote {
+                state.role = RaftRole::PreCandidate;
             } else {
-                me.role = RaftRole::Candidate;
-                let hard = HardState { term: me.hard_state.term + 1, vote: Some(member as u8) };
-                me.persist_hard_state(hard, member, at, &settings, ctx);
-                me.resample_election_timeout(member, &settings, ctx);
-                let (term, tip) = (me.hard_state.term, me.log.last_term_and_index(at));
-                me.campaign = Some(Campaign {
+                state.role = RaftRole::Candidate;
+                let hard = HardState { term: state.hard_state.term + 1, vote: Some(member as u8) };
+                state.persist_hard_state(hard, member, at, &settings, ctx);
+                state.resample_election_timeout(member, &settings, ctx);
+                let (term, tip) = (state.hard_state.term, state.log.last_term_and_index(at));
+                state.campaign = Some(Campaign {
                     vote_kind: VoteKind::Vote,
                     term,
                     last_log_entry: tip,
@@ -75,13 +74,12 @@ impl Etcd {
         }
     }
 
-    /// If a reconnected candidate is still persisting its own vote, schedules its vote requests for when that write
-    /// completes.
+    /// Schedules the vote requests of a reconnected candidate for when its own vote is persisted, if it is not yet.
     fn resume_vote_requests(&self, member: usize, ctx: &mut Ctx<'_>) {
-        let me = &self.members[member];
-        let saved = me.hard_state_writes.last().map_or(ctx.now, |(_, durable)| *durable);
-        if me.is_running() && me.role == RaftRole::Candidate && saved > ctx.now {
-            self.schedule_at(saved, EtcdEvent::Voted { member: member as u8, term: me.hard_state.term }, ctx);
+        let state = &self.members[member];
+        let saved = state.hard_state_writes.last().map_or(ctx.now, |(_, durable)| *durable);
+        if state.is_running() && state.role == RaftRole::Candidate && saved > ctx.now {
+            self.schedule_at(saved, EtcdEvent::Voted { member: member as u8, term: state.hard_state.term }, ctx);
         }
     }
 
@@ -92,13 +90,13 @@ impl Etcd {
             return;
         }
         self.members[member].timer_generation += 1;
-        let me = &self.members[member];
-        let still = !me.is_running() || me.is_leader() || !self.membership_known_to(member).is_voter(member);
+        let state = &self.members[member];
+        let still = !state.is_running() || state.is_leader() || !self.membership_known_to(member).is_voter(member);
         if still || self.receives_heartbeats(member) || self.isolated_voters & (1 << member) != 0 {
             return;
         }
-        let event = EtcdEvent::Campaign { member: member as u8, alarm: me.timer_generation };
-        self.schedule_at(me.election_deadline(&self.settings), event, ctx);
+        let event = EtcdEvent::Campaign { member: member as u8, alarm: state.timer_generation };
+        self.schedule_at(state.election_deadline(&self.settings), event, ctx);
     }
 
     /// Recomputes which members are isolated and reschedules all election and commit timers. Call it after a process,
@@ -139,9 +137,9 @@ impl Etcd {
             return;
         }
         let tick = self.settings.tick_interval;
-        let me = &mut self.members[leader];
-        let (term, phase) = (me.hard_state.term, me.first_tick_at);
-        let Some(leading) = me
+        let state = &mut self.members[leader];
+        let (term, phase) = (state.hard_state.term, state.first_tick_at);
+        let Some(leading) = state
             .leader_state
             .as_mut()
             .filter(|leading| leading.streams[follower].state == ReplicationStreamState::Disconnected)
@@ -304,11 +302,11 @@ impl Etcd {
         for to in 0..self.members.len() {
             self.close_replication_stream(member, to, StreamCloseReason::LeaderGone, ctx);
         }
-        let me = &mut self.members[member];
-        me.log.truncate(me.log.received_index(ctx.now));
-        me.leader_state = None;
-        me.role = RaftRole::Follower;
-        me.leader = None;
+        let state = &mut self.members[member];
+        state.log.truncate(state.log.received_index(ctx.now));
+        state.leader_state = None;
+        state.role = RaftRole::Follower;
+        state.leader = None;
         for to in 0..self.members.len() {
             if to != member {
                 self.reschedule_election_timer(to, ctx);
@@ -317,10 +315,9 @@ impl Etcd {
         self.schedule_all_write_timeouts(ctx);
     }
 
-    /// Connects (`linked`) or disconnects the member's node from the network, opening or closing its replication
-    /// streams.
+    /// Connects (`linked`) or disconnects the member's node, which opens or closes its replication streams.
     pub(super) fn set_network_link(&mut self, member: usize, linked: bool, ctx: &mut Ctx<'_>) {
-        if self.members.get(member).is_none_or(|me| me.network_up == linked) {
+        if self.members.get(member).is_none_or(|state| state.network_up == linked) {
             return;
         }
         if linked {
@@ -340,11 +337,11 @@ impl Etcd {
 
     /// Returns the time of the leader's next quorum check (Raft's CheckQuorum).
     fn next_quorum_check(&self, leader: usize, ctx: &Ctx<'_>) -> Option<Time> {
-        let me = &self.members[leader];
-        let leading = me.leader_state.as_ref()?;
+        let state = &self.members[leader];
+        let leading = state.leader_state.as_ref()?;
         let round = self.settings.duration_of_ticks(self.settings.election_ticks);
         let left = self.settings.election_ticks.saturating_sub(leading.ticks_elapsed_at_election).max(1);
-        let first = me.nth_tick_after(leading.elected_at, left, self.settings.tick_interval);
+        let first = state.nth_tick_after(leading.elected_at, left, self.settings.tick_interval);
         let at = (ctx.now + crate::base::Span::nanos(1)).next_tick(first, round);
         Some(at)
     }
@@ -404,9 +401,14 @@ impl Etcd {
 
     /// Handles a leadership transfer message: follower `to` starts an election immediately.
     pub(super) fn on_leadership_transfer(&mut self, to: usize, term: u32, ctx: &mut Ctx<'_>) {
-        let me = &self.members[to];
-        let votes = self.membership_known_to(to).is_voter(to) && !me.removed;
-        if votes && me.is_running() && me.network_up && me.hard_state.term == term && me.role == RaftRole::Follower {
+        let state = &self.members[to];
+        let votes = self.membership_known_to(to).is_voter(to) && !state.removed;
+        if votes
+            && state.is_running()
+            && state.network_up
+            && state.hard_state.term == term
+            && state.role == RaftRole::Follower
+        {
             self.campaign(to, VoteKind::HandOver, ctx);
         }
     }

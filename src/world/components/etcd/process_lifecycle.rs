@@ -23,18 +23,23 @@ impl Etcd {
     /// Handles SIGTERM: the member stops accepting requests and starts waiting for its clients to disconnect.
     pub(super) fn on_sigterm(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         let drain = self.settings.client_drain_timeout();
-        let Some(me) = self.members.get_mut(member).filter(|me| me.process == EtcdProcessState::Up) else { return };
-        me.process = EtcdProcessState::Draining;
-        let start = me.start_count;
+        let Some(state) = self.members.get_mut(member).filter(|state| state.process == EtcdProcessState::Up) else {
+            return;
+        };
+        state.process = EtcdProcessState::Draining;
+        let start = state.start_count;
         self.schedule_after(drain, EtcdEvent::Drained { member: member as u8, start }, ctx);
     }
 
     /// Continues the shutdown of each terminating member that has no watches or in-flight requests left.
     pub(super) fn finish_idle_client_drains(&mut self, ctx: &mut Ctx<'_>) {
         for member in 0..self.members.len() {
-            let me = &self.members[member];
-            if me.process == EtcdProcessState::Draining && !me.has_open_watches && !self.has_pending_writes(member) {
-                self.finish_client_drain(member, me.start_count, ctx);
+            let state = &self.members[member];
+            if state.process == EtcdProcessState::Draining
+                && !state.has_open_watches
+                && !self.has_pending_writes(member)
+            {
+                self.finish_client_drain(member, state.start_count, ctx);
             }
         }
     }
@@ -46,11 +51,11 @@ impl Etcd {
     /// Closes a terminating member's remaining client streams. A leader then transfers leadership to its
     /// longest-connected follower.
     pub(super) fn finish_client_drain(&mut self, member: usize, start_count: u32, ctx: &mut Ctx<'_>) {
-        let me = &mut self.members[member];
-        if me.process != EtcdProcessState::Draining || me.start_count != start_count {
+        let state = &mut self.members[member];
+        if state.process != EtcdProcessState::Draining || state.start_count != start_count {
             return;
         }
-        me.process = EtcdProcessState::Exiting;
+        state.process = EtcdProcessState::Exiting;
         self.reset_client_connections(member, ctx);
         let event = match self.begin_leader_transfer(member, None, ctx) {
             true => (
@@ -67,9 +72,9 @@ impl Etcd {
     /// the whole log.
     fn begin_leader_transfer(&mut self, member: usize, preferred_successor: Option<usize>, ctx: &mut Ctx<'_>) -> bool {
         let config = self.membership_known_to(member);
-        let me = &mut self.members[member];
-        let (term, last) = (me.hard_state.term, me.log.last_index());
-        let Some(leading) = &mut me.leader_state else { return false };
+        let state = &mut self.members[member];
+        let (term, last) = (state.hard_state.term, state.log.last_index());
+        let Some(leading) = &mut state.leader_state else { return false };
         let may = |to: usize| {
             config.is_voter(to) && preferred_successor.is_none_or(|preferred_successor| preferred_successor == to)
         };
@@ -97,11 +102,11 @@ impl Etcd {
         let limit = self.settings.request_timeout();
         let waited = LEADER_TRANSFER_POLL_INTERVAL * u64::from(polls);
         let patience = self.settings.duration_of_ticks(self.settings.election_ticks);
-        let me = &mut self.members[member];
-        if let Some(leading) = me.leader_state.as_mut().filter(|_| waited >= patience) {
+        let state = &mut self.members[member];
+        if let Some(leading) = state.leader_state.as_mut().filter(|_| waited >= patience) {
             leading.transfer_target = None;
         }
-        let done = (!me.is_leader() && me.leader.is_some()) || waited >= limit || polls == u8::MAX;
+        let done = (!state.is_leader() && state.leader.is_some()) || waited >= limit || polls == u8::MAX;
         if done {
             self.schedule_after(
                 ETCD_PEER_CONNECTION_CLOSE_TIME,
@@ -120,7 +125,8 @@ impl Etcd {
     pub fn move_leader(&mut self, from: MasterId, to: Option<MasterId>, ctx: &mut Ctx<'_>) {
         self.replay_isolated_election_timeouts(ctx);
         let member = from.0 as usize;
-        let up = self.members.get(member).is_some_and(|me| me.process == EtcdProcessState::Up && me.is_leader());
+        let up =
+            self.members.get(member).is_some_and(|state| state.process == EtcdProcessState::Up && state.is_leader());
         if up && self.begin_leader_transfer(member, to.map(|to| to.0 as usize), ctx) {
             let patience = self.settings.duration_of_ticks(self.settings.election_ticks);
             let event = EtcdEvent::TransferLate { member: member as u8, term: self.members[member].hard_state.term };
@@ -131,10 +137,10 @@ impl Etcd {
 
     /// Aborts an etcd leadership transfer (`move-leader`) that has timed out.
     pub(super) fn on_leader_transfer_timeout(&mut self, member: usize, term: u32) {
-        let me = &mut self.members[member];
-        if me.process == EtcdProcessState::Up
-            && me.hard_state.term == term
-            && let Some(leading) = me.leader_state.as_mut()
+        let state = &mut self.members[member];
+        if state.process == EtcdProcessState::Up
+            && state.hard_state.term == term
+            && let Some(leading) = state.leader_state.as_mut()
         {
             leading.transfer_target = None;
         }
@@ -149,7 +155,7 @@ impl Etcd {
 
     /// Stops the member's process immediately. Only state that is already on disk survives.
     pub(super) fn kill(&mut self, member: usize, ctx: &mut Ctx<'_>) {
-        if self.members.get(member).is_none_or(|me| !me.is_running()) {
+        if self.members.get(member).is_none_or(|state| !state.is_running()) {
             return;
         }
         self.step_down(member, ctx);
@@ -180,22 +186,22 @@ impl Etcd {
         }
         let settings = self.settings;
         let single = self.latest_membership().voter_count() == 1;
-        let me = &mut self.members[member];
-        me.process = EtcdProcessState::Up;
-        me.start_count += 1;
-        let mut phase = ctx.draw(Purpose::Phase, member_rng_stream_name(member), u64::from(me.start_count));
-        me.first_tick_at = ctx.now + phase.span_below(settings.tick_interval);
-        me.pre_vote = settings.pre_vote.unwrap_or_else(|| etcd_pre_vote(version));
-        me.started_at = ctx.now;
-        me.election_timer_reset_at = ctx.now;
-        (me.version, me.has_ever_started, me.reachable_since) = (version, true, ctx.now);
-        me.fast_forward_handled = single;
-        // A single-member cluster has no peers to wait for, so its election timer is fast-forwarded by the election
-        // timeout minus one tick.
+        let state = &mut self.members[member];
+        state.process = EtcdProcessState::Up;
+        state.start_count += 1;
+        let mut phase = ctx.draw(Purpose::Phase, member_rng_stream_name(member), u64::from(state.start_count));
+        state.first_tick_at = ctx.now + phase.span_below(settings.tick_interval);
+        state.pre_vote = settings.pre_vote.unwrap_or_else(|| etcd_pre_vote(version));
+        state.started_at = ctx.now;
+        state.election_timer_reset_at = ctx.now;
+        (state.version, state.has_ever_started, state.reachable_since) = (version, true, ctx.now);
+        state.fast_forward_handled = single;
+        // The only member of a cluster has no peers to wait for, so etcd fast-forwards its election timer by the
+        // election timeout minus one tick.
         me.fast_forwarded_ticks = if single { settings.election_ticks - 1 } else { 0 };
-        me.fast_forwarded_at = ctx.now;
-        me.election_elapsed_ticks = me.fast_forwarded_ticks;
-        me.resample_election_timeout(member, &settings, ctx);
+        state.fast_forwarded_at = ctx.now;
+        state.election_elapsed_ticks = state.fast_forwarded_ticks;
+        state.resample_election_timeout(member, &settings, ctx);
         ctx.note(Fact::MemberStarted { member: MasterId(member as u32) });
         self.update_cluster_version();
         self.open_replication_streams_of(member, ctx);
@@ -207,30 +213,29 @@ impl Etcd {
     /// fast-forward shortens the first election timeout and happens when the member next polls for peers.
     pub(super) fn schedule_election_fast_forward(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         let reach = self.reachable_voter_count(member);
-        let me = &mut self.members[member];
-        let age = ctx.now.since(me.started_at);
-        if me.fast_forward_handled || !me.is_running() || reach < 3 || age >= ETCD_STARTUP_PEER_POLL_TIMEOUT {
+        let state = &mut self.members[member];
+        let age = ctx.now.since(state.started_at);
+        if state.fast_forward_handled || !state.is_running() || reach < 3 || age >= ETCD_STARTUP_PEER_POLL_TIMEOUT {
             return;
         }
-        me.fast_forward_handled = true;
-        let look = (ctx.now + Span::nanos(1)).next_tick(me.started_at, ETCD_STARTUP_PEER_POLL_INTERVAL);
-        let event = EtcdEvent::Advance { member: member as u8, start: me.start_count };
+        state.fast_forward_handled = true;
+        let look = (ctx.now + Span::nanos(1)).next_tick(state.started_at, ETCD_STARTUP_PEER_POLL_INTERVAL);
+        let event = EtcdEvent::Advance { member: member as u8, start: state.start_count };
         self.schedule_at(look, event, ctx);
     }
 
-    /// Fast-forwards a newly started member's election timer, leaving at most two ticks plus the random part of the
-    /// timeout.
+    /// Fast-forwards a newly started member's election timer to two ticks or less, plus the timeout's random part.
     pub(super) fn fast_forward_election_timer(&mut self, member: usize, start_count: u32, ctx: &mut Ctx<'_>) {
         let ticks = self.settings.election_ticks.saturating_sub(2);
-        let me = &mut self.members[member];
-        if me.start_count != start_count || !me.is_running() || me.is_leader() {
+        let state = &mut self.members[member];
+        if state.start_count != start_count || !state.is_running() || state.is_leader() {
             return;
         }
-        // If the member has a leader, the next heartbeat resets the election timer and undoes this fast-forward.
+        // Advance the election timer. If the member has a leader, the next heartbeat resets the timer and undoes this.
         me.fast_forwarded_ticks += ticks;
-        me.fast_forwarded_at = ctx.now;
-        me.election_elapsed_ticks += ticks;
-        if self.simulates_every_tick && me.election_elapsed_ticks >= me.election_timeout_ticks {
+        state.fast_forwarded_at = ctx.now;
+        state.election_elapsed_ticks += ticks;
+        if self.simulates_every_tick && state.election_elapsed_ticks >= state.election_timeout_ticks {
             self.start_election(member, ctx);
         }
         self.reschedule_election_timer(member, ctx);

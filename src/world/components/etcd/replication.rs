@@ -34,11 +34,11 @@ impl Etcd {
                 self.settings.network_delay(ctx, to, from, RaftMessageKind::HigherTermResponse, u64::from(mine));
             return self.schedule_after(delay, EtcdEvent::Higher { to: from as u8, term: mine }, ctx);
         }
-        let me = &mut self.members[to];
-        if term > mine || me.role != RaftRole::Follower || me.leader != Some(from as u8) {
+        let state = &mut self.members[to];
+        if term > mine || state.role != RaftRole::Follower || state.leader != Some(from as u8) {
             self.become_follower(to, term, Some(from), ctx);
         } else {
-            me.reset_election_timer(ctx.now);
+            state.reset_election_timer(ctx.now);
         }
         let answer = self.settings.network_delay(
             ctx,
@@ -94,13 +94,13 @@ impl Etcd {
         let source = self.members[from].log.clone();
         let upto = source.received_index(ctx.now);
         let fsync = self.sample_fsync(ctx, to, DiskWriteKind::CatchUp, upto);
-        let me = &mut self.members[to];
-        // The follower must also persist its new term before it acknowledges.
-        let saved = me.hard_state_writes.last().map_or(ctx.now, |(_, durable)| *durable).max(ctx.now);
-        let written = (ctx.now + fsync).max(me.log.last_entry_durable_at()).max(saved);
-        me.log.copy_from(&source, upto, ctx.now, written);
-        me.reset_election_timer(ctx.now);
-        let durable = me.log.durable_at(upto).max(saved);
+        let state = &mut self.members[to];
+        // The follower acknowledges only after it has also persisted the leader's term.
+        let term_durable_at = state.hard_state_writes.last().map_or(ctx.now, |(_, durable)| *durable).max(ctx.now);
+        let written = (ctx.now + fsync).max(state.log.last_entry_durable_at()).max(term_durable_at);
+        state.log.copy_from(&source, upto, ctx.now, written);
+        state.reset_election_timer(ctx.now);
+        let durable = state.log.durable_at(upto).max(term_durable_at);
         let commit = self.members[from].commit_index.min(upto);
         self.advance_commit_index(to, commit, ctx);
         let at = durable + self.settings.network_delay(ctx, to, from, RaftMessageKind::AppendAck, upto);
@@ -122,9 +122,10 @@ impl Etcd {
     /// Returns the three delays of replicating entry `index` to member `follower`: delivery, fsync and acknowledgement.
     #[inline]
     fn replication_delays_to(&mut self, leader: usize, follower: usize, index: LogIndex, ctx: &Ctx<'_>) -> [Span; 3] {
-        let me = &mut self.members[follower];
-        let [there, fsync, back] = self.settings.replication_delays(ctx, leader, follower, index, &mut me.delay_cache);
-        [there, fsync.max(me.min_fsync_latency), back]
+        let state = &mut self.members[follower];
+        let [there, fsync, back] =
+            self.settings.replication_delays(ctx, leader, follower, index, &mut state.delay_cache);
+        [there, fsync.max(state.min_fsync_latency), back]
     }
 
     /// Sends one log entry to a follower that has been sent all earlier entries.
@@ -178,16 +179,16 @@ impl Etcd {
         let index = self.members[leader].log.last_index() + 1;
         let forward = self.settings.network_delay(ctx, proposer, leader, RaftMessageKind::ForwardedProposal, index);
         let [_, fsync, _] = self.replication_delays_to(leader, leader, index, ctx);
-        let me = &mut self.members[leader];
-        let term = me.hard_state.term;
+        let state = &mut self.members[leader];
+        let term = state.hard_state.term;
         let mut arrives = ctx.now + forward;
-        if let Some(leading) = &mut me.leader_state {
+        if let Some(leading) = &mut state.leader_state {
             arrives = arrives.max(leading.last_proposal_arrives_at);
             leading.last_proposal_arrives_at = arrives;
         }
-        me.log.prune_write_times(ctx.now);
-        let durable = (arrives + fsync).max(me.log.last_entry_durable_at());
-        me.log.append(term, arrives, durable);
+        state.log.prune_write_times(ctx.now);
+        let durable = (arrives + fsync).max(state.log.last_entry_durable_at());
+        state.log.append(term, arrives, durable);
         self.schedule_leader_self_ack(leader, index, durable, ctx);
         for to in 0..self.members.len() {
             let flows = |leading: &super::leader_state::LeaderState| {
@@ -229,19 +230,19 @@ impl Etcd {
     /// `Ready` batches). Returns zero without a slow-disk fault, because the quorum's acknowledgements then arrive
     /// later anyway.
     fn leader_disk_allows_commit_at(&self, leader: usize, index: LogIndex) -> Time {
-        let me = &self.members[leader];
-        if me.min_fsync_latency == Span::ZERO { Time::ZERO } else { me.log.durable_at(index) }
+        let state = &self.members[leader];
+        if state.min_fsync_latency == Span::ZERO { Time::ZERO } else { state.log.durable_at(index) }
     }
 
     /// Schedules the event for the leader's next commit, unless one is already scheduled.
     #[inline]
     pub(super) fn schedule_commit(&mut self, leader: usize, ctx: &mut Ctx<'_>) {
-        let me = &self.members[leader];
-        let Some(leading) = &me.leader_state else { return };
-        if self.simulates_every_tick || leading.next_commit.is_some() || me.commit_index >= me.log.last_index() {
+        let state = &self.members[leader];
+        let Some(leading) = &state.leader_state else { return };
+        if self.simulates_every_tick || leading.next_commit.is_some() || state.commit_index >= state.log.last_index() {
             return;
         }
-        let index = me.commit_index + 1;
+        let index = state.commit_index + 1;
         let at = self.commit_time(leader, index);
         if at == Time::NEVER {
             return;
@@ -253,8 +254,7 @@ impl Etcd {
         }
     }
 
-    /// Handles the leader's commit timer: commits the entries that a quorum has acknowledged and schedules the next
-    /// commit.
+    /// Commits the entries that a quorum has acknowledged, and schedules the leader's next commit.
     pub(super) fn on_commit_timer(&mut self, leader: usize, timer_generation: u32, ctx: &mut Ctx<'_>) {
         let Some(leading) = &mut self.members[leader].leader_state else { return };
         if leading.timer_generation != timer_generation {
@@ -272,8 +272,7 @@ impl Etcd {
         self.schedule_commit(leader, ctx);
     }
 
-    /// Commits the entries that a quorum has acknowledged. `match_indices` holds each member's highest acknowledged
-    /// index.
+    /// Commits the entries that a quorum has acknowledged, given each member's highest acknowledged index.
     pub(super) fn commit_quorum_matched_entries(
         &mut self,
         leader: usize,
@@ -281,15 +280,16 @@ impl Etcd {
         ctx: &mut Ctx<'_>,
     ) {
         let config = self.membership_known_to(leader);
-        let me = &self.members[leader];
-        let noted = if me.min_fsync_latency == Span::ZERO { LogIndex::MAX } else { me.log.durable_index(ctx.now) };
+        let state = &self.members[leader];
+        let noted =
+            if state.min_fsync_latency == Span::ZERO { LogIndex::MAX } else { state.log.durable_index(ctx.now) };
         let upto = quorum_match_index(config, match_indices).min(noted);
-        let Some(leading) = &me.leader_state else { return };
-        if upto <= me.commit_index || upto < leading.noop_entry_index {
+        let Some(leading) = &state.leader_state else { return };
+        if upto <= state.commit_index || upto < leading.noop_entry_index {
             return;
         }
         self.history.voters_at_last_commit = config.voters;
-        self.history.record_commit(leader, &me.log, upto, me.hard_state.term, ctx.now);
+        self.history.record_commit(leader, &state.log, upto, state.hard_state.term, ctx.now);
         let change = self.apply_committed_member_change(leader, upto);
         self.advance_commit_index(leader, upto, ctx);
         for to in 0..self.members.len() {
@@ -310,9 +310,9 @@ impl Etcd {
     }
 
     fn advance_commit_index(&mut self, member: usize, upto: LogIndex, ctx: &Ctx<'_>) {
-        let me = &mut self.members[member];
-        me.leader_commit_index = me.leader_commit_index.max(upto);
-        me.commit_index = me.commit_index(ctx.now);
+        let state = &mut self.members[member];
+        state.leader_commit_index = state.leader_commit_index.max(upto);
+        state.commit_index = state.commit_index(ctx.now);
     }
 }
 

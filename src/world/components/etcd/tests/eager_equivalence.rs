@@ -9,13 +9,13 @@ use super::*;
 /// Runs a script and returns all emitted notices and trace events, sorted by time and then by text, and the number of
 /// events processed.
 fn run_and_record_outputs(setup: HarnessConfig, seed: u64, script: &EtcdActionScript) -> (Vec<(Time, String)>, u64) {
-    let mut lab = setup.build(seed);
-    lab.run_script(script);
-    let notices = lab.notices.iter().map(|(at, notice)| (*at, format!("{notice:?}")));
-    let facts = lab.trace_events.iter().map(|(at, fact)| (*at, format!("{fact:?}")));
+    let mut harness = setup.build(seed);
+    harness.run_script(script);
+    let notices = harness.notices.iter().map(|(at, notice)| (*at, format!("{notice:?}")));
+    let facts = harness.trace_events.iter().map(|(at, fact)| (*at, format!("{fact:?}")));
     let mut seen: Vec<_> = notices.chain(facts).collect();
     seen.sort();
-    (seen, lab.processed_events)
+    (seen, harness.processed_events)
 }
 
 proptest! {

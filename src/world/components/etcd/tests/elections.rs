@@ -4,13 +4,13 @@ use super::*;
 fn election_durations_secs(setup: HarnessConfig, seeds: u64) -> Vec<f64> {
     let mut gaps: Vec<f64> = (0..seeds)
         .map(|seed| {
-            let mut lab = setup.build(seed);
-            // Kill the leader at a pseudo-random time that is unrelated to any member's tick phase.
+            let mut harness = setup.build(seed);
+            // Run for a pseudo-random time, so that the leader's crash is unrelated to the members' Raft ticks.
             lab.run_until(Time::from_nanos(3_000_000_000 + seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) % 1_000_000_000));
-            let killed = lab.fake.now;
-            lab.send_signal(lab.leader(), Signal::Kill);
-            lab.run_for(Span::secs(30));
-            lab.elections_since(killed).first().expect("two of three elect").0.since(killed).as_secs_f64()
+            let killed = harness.fake.now;
+            harness.send_signal(harness.leader(), Signal::Kill);
+            harness.run_for(Span::secs(30));
+            harness.elections_since(killed).first().expect("two of three elect").0.since(killed).as_secs_f64()
         })
         .collect();
     gaps.sort_by(f64::total_cmp);
@@ -66,12 +66,12 @@ fn no_follower_campaigns_within_0_8_s_of_a_leader_crash() {
         .into_iter()
         .flat_map(|version| (0..50).map(move |seed| (version, seed)))
     {
-        let mut lab = HarnessConfig::new(3, version).build(seed);
-        lab.run_until(at_ms(5_000 + seed * 7));
-        lab.send_signal(lab.leader(), Signal::Kill);
-        let before = lab.processed_events;
-        lab.run_for(Span::millis(798));
-        assert_eq!(lab.processed_events, before, "{version}, seed {seed}");
+        let mut harness = HarnessConfig::new(3, version).build(seed);
+        harness.run_until(at_ms(5_000 + seed * 7));
+        harness.send_signal(harness.leader(), Signal::Kill);
+        let before = harness.processed_events;
+        harness.run_for(Span::millis(798));
+        assert_eq!(harness.processed_events, before, "{version}, seed {seed}");
     }
 }
 
@@ -79,16 +79,16 @@ fn no_follower_campaigns_within_0_8_s_of_a_leader_crash() {
 #[test]
 fn an_isolated_leader_serves_no_writes_and_steps_down_within_1_to_2_s() {
     for seed in 0..200 {
-        let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(seed);
-        lab.run_until(at_ms(5_000 + seed * 7));
-        let (cut, leader) = (lab.fake.now, lab.leader());
-        lab.set_network_link(leader, false);
-        assert!(!lab.etcd.serves(leader));
-        let role = |lab: &Harness| lab.etcd.members[leader.0 as usize].is_leader();
-        lab.run_until(cut + Span::millis(900));
-        assert!(role(&lab), "seed {seed}: an answer of the last round still counts at the first look");
-        lab.run_until(cut + Span::millis(2_000));
-        assert!(!role(&lab), "seed {seed}");
+        let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(seed);
+        harness.run_until(at_ms(5_000 + seed * 7));
+        let (cut, leader) = (harness.fake.now, harness.leader());
+        harness.set_network_link(leader, false);
+        assert!(!harness.etcd.serves(leader));
+        let role = |harness: &Harness| harness.etcd.members[leader.0 as usize].is_leader();
+        harness.run_until(cut + Span::millis(900));
+        assert!(role(&harness), "seed {seed}: an answer of the last round still counts at the first look");
+        harness.run_until(cut + Span::millis(2_000));
+        assert!(!role(&harness), "seed {seed}");
     }
 }
 
@@ -97,57 +97,57 @@ fn an_isolated_leader_serves_no_writes_and_steps_down_within_1_to_2_s() {
 #[test]
 fn a_rejoining_member_disrupts_the_leader_only_without_pre_vote() {
     for (version, disturbs) in [(ETCD_WITHOUT_PRE_VOTE, true), (ETCD_WITH_PRE_VOTE, false)] {
-        let mut lab = HarnessConfig::new(3, version).build(1);
-        lab.run_until(at_ms(2_000));
-        let (leader, cut) = (lab.leader(), lab.follower());
-        lab.set_network_link(cut, false);
-        lab.run_for(Span::secs(10));
-        let mended = lab.fake.now;
-        lab.set_network_link(cut, true);
-        lab.run_for(Span::secs(10));
-        assert_eq!(!lab.elections_since(mended).is_empty(), disturbs, "{version}");
-        assert_eq!(lab.etcd.members[leader.0 as usize].hard_state.term > 1, disturbs, "{version}");
-        assert!((0..3).all(|member| lab.etcd.serves(MasterId(member))), "{version}");
+        let mut harness = HarnessConfig::new(3, version).build(1);
+        harness.run_until(at_ms(2_000));
+        let (leader, cut) = (harness.leader(), harness.follower());
+        harness.set_network_link(cut, false);
+        harness.run_for(Span::secs(10));
+        let mended = harness.fake.now;
+        harness.set_network_link(cut, true);
+        harness.run_for(Span::secs(10));
+        assert_eq!(!harness.elections_since(mended).is_empty(), disturbs, "{version}");
+        assert_eq!(harness.etcd.members[leader.0 as usize].hard_state.term > 1, disturbs, "{version}");
+        assert!((0..3).all(|member| harness.etcd.serves(MasterId(member))), "{version}");
     }
 }
 
 #[test]
 fn a_briefly_partitioned_follower_catches_up_without_a_leader_change() {
-    let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(3);
-    lab.run_until(at_ms(2_000));
-    let (leader, cut) = (lab.leader(), lab.follower());
-    lab.set_network_link(cut, false);
-    lab.propose(leader, 7);
-    lab.run_for(Span::millis(400));
-    assert!(matches!(lab.write_result(7), Some((_, Ok(())))), "two of three commit");
-    lab.set_network_link(cut, true);
-    lab.run_for(Span::millis(300));
-    let logs: Vec<_> = lab.etcd.members.iter().map(|member| member.log.last_index()).collect();
-    assert_eq!((lab.leader(), logs), (leader, vec![2, 2, 2]));
+    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(3);
+    harness.run_until(at_ms(2_000));
+    let (leader, cut) = (harness.leader(), harness.follower());
+    harness.set_network_link(cut, false);
+    harness.propose(leader, 7);
+    harness.run_for(Span::millis(400));
+    assert!(matches!(harness.write_result(7), Some((_, Ok(())))), "two of three commit");
+    harness.set_network_link(cut, true);
+    harness.run_for(Span::millis(300));
+    let logs: Vec<_> = harness.etcd.members.iter().map(|member| member.log.last_index()).collect();
+    assert_eq!((harness.leader(), logs), (leader, vec![2, 2, 2]));
 }
 
 #[test]
 fn an_idle_cluster_schedules_no_events_and_a_write_schedules_one() {
-    let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(5);
-    lab.run_until(at_ms(3_600_000));
-    assert_eq!(lab.processed_events, 0);
+    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(5);
+    harness.run_until(at_ms(3_600_000));
+    assert_eq!(harness.processed_events, 0);
     for request in 0..1_000 {
-        lab.propose(MasterId(request % 3), request);
-        lab.run_for(Span::millis(u64::from(request % 7)));
+        harness.propose(MasterId(request % 3), request);
+        harness.run_for(Span::millis(u64::from(request % 7)));
     }
-    lab.run_for(Span::secs(10));
-    assert!((0..1_000).all(|request| matches!(lab.write_result(request), Some((_, Ok(()))))));
-    assert!(lab.processed_events <= 1_000, "{} events", lab.processed_events);
+    harness.run_for(Span::secs(10));
+    assert!((0..1_000).all(|request| matches!(harness.write_result(request), Some((_, Ok(()))))));
+    assert!(harness.processed_events <= 1_000, "{} events", harness.processed_events);
 }
 
 #[test]
 fn a_member_partitioned_for_hours_schedules_no_events() {
     for version in [ETCD_WITH_PRE_VOTE, ETCD_WITHOUT_PRE_VOTE] {
-        let mut lab = HarnessConfig::new(3, version).build(5);
-        lab.run_until(at_ms(1_000));
-        let cut = lab.follower();
-        lab.set_network_link(cut, false);
-        lab.run_for(Span::mins(180));
-        assert_eq!(lab.processed_events, 0, "{version}");
+        let mut harness = HarnessConfig::new(3, version).build(5);
+        harness.run_until(at_ms(1_000));
+        let cut = harness.follower();
+        harness.set_network_link(cut, false);
+        harness.run_for(Span::mins(180));
+        assert_eq!(harness.processed_events, 0, "{version}");
     }
 }

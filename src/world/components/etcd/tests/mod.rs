@@ -70,7 +70,7 @@ impl HarnessConfig {
         let new = if self.simulates_every_tick { Etcd::with_eager } else { Etcd::new };
         let etcd = new(&etcd_spec, self.member_count, &mut fake.ctx());
         let (notices, facts) = (Vec::new(), Vec::new());
-        let mut lab = Harness {
+        let mut harness = Harness {
             fake,
             etcd,
             version: self.version,
@@ -79,8 +79,8 @@ impl HarnessConfig {
             processed_events: 0,
             trace: None,
         };
-        lab.collect_outputs();
-        lab
+        harness.collect_outputs();
+        harness
     }
 }
 

@@ -16,15 +16,15 @@ proptest! {
         (setup, seed) in any_etcd_test_config(),
         script in any_fault_script(60),
     ) {
-        let mut lab = setup.build(seed);
-        lab.run_script(&script);
+        let mut harness = setup.build(seed);
+        harness.run_script(&script);
         for member in 0..setup.member_count {
-            prop_assert!(lab.etcd.serves(MasterId(member)), "{member} does not serve");
+            prop_assert!(harness.etcd.serves(MasterId(member)), "{member} does not serve");
         }
-        lab.assert_all_writes_completed(&script);
-        for (_, notice) in &lab.notices {
+        harness.assert_all_writes_completed(&script);
+        for (_, notice) in &harness.notices {
             if let Notice::Etcd(EtcdNotice::StoredLate(RequestId(request))) = notice {
-                prop_assert!(matches!(lab.write_result(*request), Some((_, Err(_)))), "late without failure before");
+                prop_assert!(matches!(harness.write_result(*request), Some((_, Err(_)))), "late without failure before");
             }
         }
     }
@@ -32,80 +32,80 @@ proptest! {
 
 #[test]
 fn the_raft_safety_check_detects_a_double_vote() {
-    let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
-    lab.etcd.history.record_vote(0, 2, 1);
-    lab.etcd.history.record_vote(0, 2, 2);
-    assert_eq!(lab.etcd.check(), Err(RaftViolation::OneVotePerTerm { member: 0, term: 2 }));
+    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
+    harness.etcd.history.record_vote(0, 2, 1);
+    harness.etcd.history.record_vote(0, 2, 2);
+    assert_eq!(harness.etcd.check(), Err(RaftViolation::OneVotePerTerm { member: 0, term: 2 }));
 }
 
 #[test]
 fn the_raft_safety_check_detects_two_leaders_in_one_term() {
-    let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
-    lab.etcd.history.record_leader(0, 2);
-    lab.etcd.history.record_leader(1, 2);
-    assert_eq!(lab.etcd.check(), Err(RaftViolation::ElectionSafety { term: 2 }));
+    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
+    harness.etcd.history.record_leader(0, 2);
+    harness.etcd.history.record_leader(1, 2);
+    assert_eq!(harness.etcd.check(), Err(RaftViolation::ElectionSafety { term: 2 }));
 }
 
 #[test]
 fn the_raft_safety_check_detects_a_commit_that_no_quorum_has_on_disk() {
-    let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
-    lab.run_until(at_ms(1_000));
-    lab.propose(lab.leader(), 1);
-    let (leader, now) = (lab.leader().0 as usize, lab.fake.now);
-    let log = lab.etcd.members[leader].log.clone();
-    lab.etcd.history.record_commit(leader, &log, 2, 1, now);
-    assert_eq!(lab.etcd.check(), Err(RaftViolation::CommittedIsDurable { index: 2, disks: 0 }));
+    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
+    harness.run_until(at_ms(1_000));
+    harness.propose(harness.leader(), 1);
+    let (leader, now) = (harness.leader().0 as usize, harness.fake.now);
+    let log = harness.etcd.members[leader].log.clone();
+    harness.etcd.history.record_commit(leader, &log, 2, 1, now);
+    assert_eq!(harness.etcd.check(), Err(RaftViolation::CommittedIsDurable { index: 2, disks: 0 }));
 }
 
 #[test]
 fn the_raft_safety_check_detects_a_direct_commit_of_an_older_terms_entry() {
-    let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
-    lab.propose(lab.leader(), 1);
-    lab.run_until(at_ms(1_000));
-    let (leader, now) = (lab.leader().0 as usize, lab.fake.now);
-    let log = lab.etcd.members[leader].log.clone();
-    lab.etcd.history.record_commit(leader, &log, 2, 3, now);
-    assert_eq!(lab.etcd.check(), Err(RaftViolation::CommitOfOwnTerm { member: leader as u32, index: 2, term: 1 }));
+    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
+    harness.propose(harness.leader(), 1);
+    harness.run_until(at_ms(1_000));
+    let (leader, now) = (harness.leader().0 as usize, harness.fake.now);
+    let log = harness.etcd.members[leader].log.clone();
+    harness.etcd.history.record_commit(leader, &log, 2, 3, now);
+    assert_eq!(harness.etcd.check(), Err(RaftViolation::CommitOfOwnTerm { member: leader as u32, index: 2, term: 1 }));
 }
 
 #[test]
 fn the_raft_safety_check_detects_a_leader_without_a_committed_entry() {
-    let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
-    lab.propose(lab.leader(), 1);
-    lab.run_until(at_ms(1_000));
-    let leader = lab.leader().0 as usize;
-    lab.etcd.members[leader].log.truncate(1);
-    lab.etcd.members[leader].commit_index = 1;
-    assert_eq!(lab.etcd.check(), Err(RaftViolation::LeaderCompleteness { member: leader as u32, index: 2 }));
-    lab.etcd.check_leader_append_only(lab.fake.now);
-    assert_eq!(lab.etcd.check(), Err(RaftViolation::LeaderAppendOnly { member: leader as u32, index: 2 }));
+    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
+    harness.propose(harness.leader(), 1);
+    harness.run_until(at_ms(1_000));
+    let leader = harness.leader().0 as usize;
+    harness.etcd.members[leader].log.truncate(1);
+    harness.etcd.members[leader].commit_index = 1;
+    assert_eq!(harness.etcd.check(), Err(RaftViolation::LeaderCompleteness { member: leader as u32, index: 2 }));
+    harness.etcd.check_leader_append_only(harness.fake.now);
+    assert_eq!(harness.etcd.check(), Err(RaftViolation::LeaderAppendOnly { member: leader as u32, index: 2 }));
 }
 
 #[test]
 fn the_raft_safety_check_detects_a_member_that_applies_a_different_entry() {
-    let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
-    let follower = lab.follower().0 as usize;
-    lab.etcd.members[follower].commit_index = 2;
-    assert_eq!(lab.etcd.check(), Err(RaftViolation::StateMachineSafety { member: follower as u32, index: 2 }));
+    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
+    let follower = harness.follower().0 as usize;
+    harness.etcd.members[follower].commit_index = 2;
+    assert_eq!(harness.etcd.check(), Err(RaftViolation::StateMachineSafety { member: follower as u32, index: 2 }));
 }
 
 #[test]
 fn the_raft_safety_check_detects_logs_that_differ_before_a_common_entry() {
-    let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
+    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
     let terms: [&[u32]; 2] = [&[2, 4], &[3, 4]];
     for (member, terms) in terms.iter().enumerate() {
         for term in *terms {
-            lab.etcd.members[member].log.append(*term, Time::ZERO, Time::ZERO);
+            harness.etcd.members[member].log.append(*term, Time::ZERO, Time::ZERO);
         }
     }
-    assert_eq!(lab.etcd.check(), Err(RaftViolation::LogMatching { one: 0, other: 1, index: 3 }));
+    assert_eq!(harness.etcd.check(), Err(RaftViolation::LogMatching { one: 0, other: 1, index: 3 }));
 }
 
 #[test]
 fn the_raft_safety_check_detects_an_acknowledged_write_that_is_not_committed() {
-    let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
-    lab.etcd.history.record_client_ack(2, 1);
-    assert_eq!(lab.etcd.check(), Err(RaftViolation::AcknowledgedIsStored { index: 2 }));
+    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
+    harness.etcd.history.record_client_ack(2, 1);
+    assert_eq!(harness.etcd.check(), Err(RaftViolation::AcknowledgedIsStored { index: 2 }));
 }
 
 // Raft, figure 2: a vote is persistent state. The voter and the candidate crash as soon as the vote is delivered, and
@@ -114,28 +114,28 @@ fn the_raft_safety_check_detects_an_acknowledged_write_that_is_not_committed() {
 #[test]
 fn a_vote_is_persisted_across_a_crash() {
     for version in [ETCD_WITH_PRE_VOTE, ETCD_WITHOUT_PRE_VOTE] {
-        let mut lab = HarnessConfig::new(3, version).build(1);
-        lab.run_until(at_ms(2_000));
-        let third = lab.leader();
-        let [first, voter] = lab.other_members(third)[..] else { panic!("three members") };
-        lab.send_signal(third, Signal::Kill);
-        lab.etcd.campaign(first.0 as usize, VoteKind::HandOver, &mut lab.fake.ctx());
-        while !lab.etcd.members[first.0 as usize].is_leader() {
-            let next = lab.fake.effects.queue.next_time().expect("an election is under way");
-            lab.run_until(next);
+        let mut harness = HarnessConfig::new(3, version).build(1);
+        harness.run_until(at_ms(2_000));
+        let third = harness.leader();
+        let [first, voter] = harness.other_members(third)[..] else { panic!("three members") };
+        harness.send_signal(third, Signal::Kill);
+        harness.etcd.campaign(first.0 as usize, VoteKind::HandOver, &mut harness.fake.ctx());
+        while !harness.etcd.members[first.0 as usize].is_leader() {
+            let next = harness.fake.effects.queue.next_time().expect("an election is under way");
+            harness.run_until(next);
         }
-        assert_eq!(lab.etcd.members[first.0 as usize].hard_state.term, 2);
-        lab.send_signal(first, Signal::Kill);
-        lab.send_signal(voter, Signal::Kill);
-        lab.start_member(voter);
-        lab.start_member(third);
-        let asked = lab.fake.now;
-        lab.etcd.campaign(third.0 as usize, VoteKind::HandOver, &mut lab.fake.ctx());
-        lab.run_for(Span::millis(100));
+        assert_eq!(harness.etcd.members[first.0 as usize].hard_state.term, 2);
+        harness.send_signal(first, Signal::Kill);
+        harness.send_signal(voter, Signal::Kill);
+        harness.start_member(voter);
+        harness.start_member(third);
+        let asked = harness.fake.now;
+        harness.etcd.campaign(third.0 as usize, VoteKind::HandOver, &mut harness.fake.ctx());
+        harness.run_for(Span::millis(100));
         assert_eq!(
-            lab.etcd.members[third.0 as usize].hard_state.term, 2,
+            harness.etcd.members[third.0 as usize].hard_state.term, 2,
             "it asked for the term that the first has led"
         );
-        assert_eq!(lab.elections_since(asked), [], "{version}");
+        assert_eq!(harness.elections_since(asked), [], "{version}");
     }
 }

@@ -21,13 +21,13 @@ fn format_event(since: Time, at: Time, event: &EtcdEvent) -> String {
 }
 
 fn election_transcript(version: Version, seed: u64) -> String {
-    let mut lab = HarnessConfig::new(3, version).build(seed);
-    lab.run_until(at_ms(5_000));
-    let (killed, leader) = (lab.fake.now, lab.leader());
-    lab.trace = Some(Vec::new());
-    lab.send_signal(leader, Signal::Kill);
-    lab.run_for(Span::secs(5));
-    let trace = lab.trace.take().expect("set above");
+    let mut harness = HarnessConfig::new(3, version).build(seed);
+    harness.run_until(at_ms(5_000));
+    let (killed, leader) = (harness.fake.now, harness.leader());
+    harness.trace = Some(Vec::new());
+    harness.send_signal(leader, Signal::Kill);
+    harness.run_for(Span::secs(5));
+    let trace = harness.trace.take().expect("set above");
     let lines = trace.iter().map(|(at, event)| format_event(killed, *at, event));
     let head = format!("{} is killed while leading term 1", leader.0);
     [head].into_iter().chain(lines).collect::<Vec<_>>().join("\n")
@@ -43,23 +43,23 @@ fn an_election_with_pre_vote_matches_its_snapshot() {
 // leadership, and remove the old member.
 #[test]
 fn a_replacement_through_a_learner_matches_its_snapshot() {
-    let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(0);
-    lab.run_until(at_ms(10_000));
-    let (began, old) = (lab.fake.now, lab.leader());
-    let heard = lab.trace_events.len();
-    let new = lab.allocate_member_id();
-    let changed = |lab: &mut Harness, change: MemberChange, request: u32| {
-        assert_eq!(lab.change_membership(change, request), Ok(()), "{change:?}");
-        lab.run_for(Span::secs(6));
+    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(0);
+    harness.run_until(at_ms(10_000));
+    let (began, old) = (harness.fake.now, harness.leader());
+    let heard = harness.trace_events.len();
+    let new = harness.allocate_member_id();
+    let changed = |harness: &mut Harness, change: MemberChange, request: u32| {
+        assert_eq!(harness.change_membership(change, request), Ok(()), "{change:?}");
+        harness.run_for(Span::secs(6));
     };
-    changed(&mut lab, MemberChange::AddLearner(new), 1);
-    lab.start_member(new);
-    lab.run_for(Span::secs(6));
-    changed(&mut lab, MemberChange::Promote(new), 2);
-    lab.etcd.move_leader(old, Some(new), &mut lab.fake.ctx());
-    lab.run_for(Span::secs(1));
-    changed(&mut lab, MemberChange::Remove(old), 3);
-    let lines = lab.trace_events[heard..].iter().map(|(at, fact)| {
+    changed(&mut harness, MemberChange::AddLearner(new), 1);
+    harness.start_member(new);
+    harness.run_for(Span::secs(6));
+    changed(&mut harness, MemberChange::Promote(new), 2);
+    harness.etcd.move_leader(old, Some(new), &mut harness.fake.ctx());
+    harness.run_for(Span::secs(1));
+    changed(&mut harness, MemberChange::Remove(old), 3);
+    let lines = harness.trace_events[heard..].iter().map(|(at, fact)| {
         let micros = at.since(began).as_nanos() / 1_000;
         format!("{:>8}.{:03} ms  {fact:?}", micros / 1_000, micros % 1_000)
     });
