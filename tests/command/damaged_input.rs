@@ -5,7 +5,7 @@ use std::fs;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use crate::common::TestDir;
+use crate::common::{BLOCKING_PDB_YAML, TestDir};
 use crate::harness::{CommandOutput, first_subdirectory};
 
 const SAFE_WORKLOAD_YAML: &str = r#"apiVersion: apps/v1
@@ -43,19 +43,7 @@ spec:
   - port: 80
 "#;
 
-/// A PodDisruptionBudget that blocks every eviction. It is the only reason for the verdict REFUTED, so any damage that
-/// hides it gives HOLDS.
-const BLOCKING_PDB: &str = "apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: web
-spec:
-  maxUnavailable: 0
-  selector:
-    matchLabels:
-      app: web
-";
-
+/// `BLOCKING_PDB_YAML` as JSON. The PDB is the only reason to fail the upgrade, so damage that hides it would pass.
 const BLOCKING_PDB_JSON: &str = r#"{
   "apiVersion": "policy/v1",
   "kind": "PodDisruptionBudget",
@@ -106,10 +94,10 @@ fn a_failing_manifest_set_never_passes_after_detectable_corruption() {
         Some(0),
         "without the PodDisruptionBudget the upgrade is safe"
     );
-    run_on_files(&[("app.yaml", SAFE_WORKLOAD_YAML), ("pdb.yaml", BLOCKING_PDB)]).assert_code(1);
+    run_on_files(&[("app.yaml", SAFE_WORKLOAD_YAML), ("pdb.yaml", BLOCKING_PDB_YAML)]).assert_code(1);
     for seed in 0..SEED_COUNT {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        let damaged = corrupt_pdb_yaml(if rng.random() { BLOCKING_PDB } else { BLOCKING_PDB_JSON }, &mut rng);
+        let damaged = corrupt_pdb_yaml(if rng.random() { BLOCKING_PDB_YAML } else { BLOCKING_PDB_JSON }, &mut rng);
         let ended = match rng.random() {
             true => run_on_files(&[("app.yaml", SAFE_WORKLOAD_YAML), ("damaged.yaml", &damaged)]),
             false => run_on_files(&[("damaged.yaml", &format!("{SAFE_WORKLOAD_YAML}---\n{damaged}"))]),
@@ -125,7 +113,7 @@ fn a_failing_manifest_set_never_passes_after_detectable_corruption() {
 fn an_unapplied_patch_directory_does_not_change_the_verdict() {
     let files = TestDir::with_files(&[
         ("app.yaml", &SAFE_WORKLOAD_YAML.replace("replicas: 3", "replicas: 1")),
-        ("pdb.yaml", BLOCKING_PDB),
+        ("pdb.yaml", BLOCKING_PDB_YAML),
     ]);
     let advised = files.run("advise . --seeds 1 --patch fix");
     assert!(files.join("fix/kustomization.yaml").exists(), "{}", advised.text());

@@ -345,9 +345,8 @@ fn lab_status_shows_all_students_as_a_table_and_as_csv() {
     insta::assert_snapshot!("class", text);
     let csv = home.run("lab status class --csv --quiet").text();
     insta::assert_snapshot!("class_csv", csv);
-    let output = home.run("lab status class");
-    let (code, text) = (output.code, output.text());
-    assert!(code == Some(0) && text.contains("ben/lab-10/web.yaml:"), "why it cannot be read is said: {text}");
+    // The status says why a lab cannot be read.
+    home.run("lab status class").assert_code(0).assert_has("ben/lab-10/web.yaml:");
 }
 
 #[test]

@@ -144,8 +144,7 @@ fn proof_is_identical_for_any_number_of_threads() {
     }
 }
 
-/// A test `Journal` that records each finished batch of runs, and interrupts the proof after `stop_after_batches`
-/// batches.
+/// A test `Journal` that records each finished batch of runs, and interrupts the proof after `stop_after_batches`.
 struct StoppingJournal<'s> {
     finished_batches: Vec<(String, RunTotals)>,
     stop_after_batches: usize,
@@ -408,8 +407,7 @@ fn scenarios_single_fault_objective_overrides_the_default() {
     assert_eq!(strict.counterexample.map(|found| found.law).as_deref(), Some("etcd-quorum"));
 }
 
-/// If no workload has a volume, the fault `volume-stuck` cannot be injected. The proof must report that and be
-/// undecided.
+/// Without volumes, the fault `volume-stuck` cannot be injected. The proof must report that and be undecided.
 #[test]
 fn volume_stuck_fault_has_no_target_without_volumes() {
     let proof = run_proof(&control_plane_only_scenario(3, ""), &proof_request(1, &["volume-stuck"], &[]));

@@ -5,20 +5,10 @@ use std::process::{Command, Stdio};
 
 use crate::common::TestDir;
 use crate::harness::{first_subdirectory, read_tree};
-
-const CONTROL_PLANE_SCENARIO: &str = r#"schema = 1
-name = "masters"
-[cluster]
-version = { from = "1.14.10", to = "1.15.7" }
-[cluster.control_plane]
-replicas = 3
-zones = 3
-[strategy]
-name = "kops-1.15"
-"#;
+use crate::shards::UNNAMED_SCENARIO_TOML;
 
 fn dir_with_control_plane_scenario() -> TestDir {
-    TestDir::with_files(&[("masters.toml", CONTROL_PLANE_SCENARIO)])
+    TestDir::with_files(&[("masters.toml", &format!("name = \"masters\"\n{UNNAMED_SCENARIO_TOML}"))])
 }
 
 /// The number of lines in the longest progress file of a proof under `output_dir`, or 0 if there is none yet.

@@ -84,8 +84,7 @@ fn recurring_fault_fires_at_its_rate_and_recovers_in_between() {
     text = text.replace("target = \"each\"", "target = \"master-1\"");
     let plan = parse("crashing", &text, &[]);
     let breaks: u64 = (1..=200).map(|seed| run(&plan, seed).etcd.expect("it is shown").quorum_breaks).sum();
-    // Quorum losses form a renewal process. Over 200 one-hour runs, 1,091 are expected, with a standard deviation of
-    // about 30.
+    // Quorum losses are a renewal process: 200 one-hour runs have 1,091 on average, with a standard deviation of 30.
     assert!(breaks.abs_diff(1_091) < 130, "{breaks}");
 }
 
@@ -114,9 +113,8 @@ fn rare_exit_code_says_whether_the_probability_is_below_the_bound() {
     let run_with = |more: &[&str]| {
         output_of(rollproof(&["rare", "--effort", "50", "--replicates", "8"]).arg(&scenario_file).args(more))
     };
-    // The probability of losing quorum is exactly 1 - exp(-1) = 0.63. Without `--bound`, the command exits 0
-    // regardless.
-    with(&[]).assert_code(0);
+    // The probability of losing quorum is exactly 1 - exp(-1) = 0.63. Without `--bound`, the exit code is 0.
+    run_with(&[]).assert_code(0);
     run_with(&["--bound", "0.99"]).assert_code(0);
     run_with(&["--bound", "0.1"]).assert_code(1);
     run_with(&["--of", "ready:web"]).assert_code(2);

@@ -36,8 +36,7 @@ const QUICK_MULTI_SEED_COMMANDS: [&[&str]; 3] = [
     &["compare", "--vary", "app.web.replicas=2,3", "--seeds", "1"],
 ];
 
-/// Returns the manifests of a Deployment with a preStop sleep, and of its Service. `extra` is YAML to add to the
-/// container.
+/// The manifests of a Deployment with a preStop sleep, and of its Service. `extra` is YAML to add to the container.
 fn workload_manifests(name: &str, extra: &str) -> String {
     format!(
         "---
@@ -122,10 +121,10 @@ fn unsimulated_input_is_accepted_by_flag_variable_or_key_but_not_by_a_wrong_id()
         &format!("accept = [\"terraform\"]{PASSING_SCENARIO_TOML}{UNSIMULATED_INPUT_TOML}{other}"),
     );
     input.run(&["run"], &[]).assert_code(3);
-    let ran = output_of(input.dir.command("run plan.toml").env("ROLLPROOF_ACCEPT", "unrendered"));
-    ran.assert_code(0).assert_says("rollproof run plan.toml --accept unrendered");
-    let ran = input.run(&["run"], &["--accept", "unrendred"]);
-    ran.assert_code(2).assert_says("did you mean `unrendered`?");
+    output_of(input.dir.command("run plan.toml").env("ROLLPROOF_ACCEPT", "unrendered"))
+        .assert_code(0)
+        .assert_says("rollproof run plan.toml --accept unrendered");
+    input.run(&["run"], &["--accept", "unrendred"]).assert_code(2).assert_says("did you mean `unrendered`?");
 }
 
 #[test]
@@ -142,8 +141,7 @@ fn simulation_gaps_survive_the_resolved_scenario_and_apply_in_the_library() {
 fn unsimulated_input_hides_no_violation_and_is_not_hidden_by_a_baseline() {
     let input = InputDir::new("plan.toml", &format!("{PASSING_SCENARIO_TOML}{UNSIMULATED_INPUT_TOML}"));
     let blocked = ["--set", "app.web.pdb.min_available=2"];
-    let ran = input.run(&["run"], &blocked);
-    ran.assert_code(1).assert_says("1 gap (input that is not simulated) could hide more");
+    input.run(&["run"], &blocked).assert_code(1).assert_says("1 gap (input that is not simulated) could hide more");
     let prove = [QUICK_MULTI_SEED_COMMANDS[0], &blocked, &["--fail-fast", "--baseline", "baseline.json"]].concat();
     input.run(&prove, &["--update-baseline"]).assert_code(0);
     input.run(&prove, &[]).assert_code(3);
@@ -182,8 +180,7 @@ fn certificates_and_shards_record_unsimulated_input_and_its_acceptance() {
 
 #[test]
 fn an_assumption_that_would_flip_the_verdict_names_its_workload_and_option() {
-    // Of these two Deployments, only `safe` has a PodDisruptionBudget, so drains do not wait for the replacement pods
-    // of `bare`.
+    // Only the Deployment `safe` has a PodDisruptionBudget, so drains do not wait for the replacement pods of `bare`.
     let input = InputDir::new(
         "app.yaml",
         &[workload_manifests("bare", ""), workload_manifests("safe", ""), pdb_manifest("safe")].concat(),
@@ -210,8 +207,7 @@ fn strict_fails_on_an_assumption_until_its_value_is_set() {
     let ran = input.run(&["run"], &["--no-out", "--strict"]).assert_code(3);
     let assumed = "ASSUMED Clients of workload `web` open a new connection for each request";
     ran.assert_says(assumed).assert_says("assumed: strategy eks-managed");
-    // A value that is set on the command line no longer counts as assumed, even if it equals the value that the import
-    // assumed.
+    // A value that is set on the command line no longer counts as assumed, even if it equals the assumed value.
     let explicit_values = ["--set", "app.web.traffic.users.connections=new", "--strategy", "eks-managed"];
     let ran = input.run(&["run", "--no-out", "--strict", "-o", "json"], &explicit_values).assert_code(0);
     assert!(assumptions(&ran, "keep-alive").is_empty() && assumptions(&ran, "strategy").is_empty(), "{}", ran.text());
@@ -294,6 +290,7 @@ fn every_command_notes_the_lack_of_traffic_and_lists_preexisting_problems() {
 
 #[test]
 fn pdb_that_selects_no_pods_is_reported() {
-    let ran = InputDir::new("app.yaml", &(workload_manifests("web", "") + &pdb_manifest("wbe"))).run(&["check"], &[]);
-    ran.assert_says("wbe selects no pods");
+    InputDir::new("app.yaml", &(workload_manifests("web", "") + &pdb_manifest("wbe")))
+        .run(&["check"], &[])
+        .assert_says("wbe selects no pods");
 }

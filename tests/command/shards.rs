@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use crate::common::TestDir;
 use crate::harness::read_tree;
 
-/// A scenario without a `name` key, so it is named after its file.
-const UNNAMED_SCENARIO_TOML: &str = r#"schema = 1
+/// Three control-plane nodes and no workers. The scenario has no `name` key, so it is named after its file.
+pub(crate) const UNNAMED_SCENARIO_TOML: &str = r#"schema = 1
 [cluster]
 version = { from = "1.14.10", to = "1.15.7" }
 [cluster.control_plane]

@@ -12,6 +12,30 @@ use rollproof::scenario::{self, Scenario, ScenarioError};
 use rollproof::sim::{self, FinishedRun, Outcome, RunOptions};
 use rollproof::world::fact::Fact;
 
+/// A PodDisruptionBudget that blocks every eviction of the workload `web`.
+pub const BLOCKING_PDB_YAML: &str = "\
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: web
+spec:
+  maxUnavailable: 0
+  selector:
+    matchLabels:
+      app: web
+";
+
+/// The TOML of a three-replica workload `web` that loses no requests in a drain.
+pub const GRACEFUL_WEB_TOML: &str = r#"[app.web]
+replicas = 3
+spread = "hosts"
+max_skew = 2
+pre_stop = "10s"
+grace = "60s"
+on_sigterm = "drain"
+readiness = { period = "2s" }
+pdb = { max_unavailable = 1 }"#;
+
 pub fn repository_root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }

@@ -21,11 +21,7 @@ fn lossless_scenario(strategy: &str, extra_toml: &str) -> Scenario {
          pdb = {{ max_unavailable = 1 }}\ntraffic.users = {{ from = \"pool:clients\", rps = 50 }}\n\
          [strategy]\nname = \"{strategy}\"\n{extra_toml}"
     );
-    parse_with_overrides(&text, &[])
-}
-
-fn parse_with_overrides(text: &str, overrides: &[&str]) -> Scenario {
-    parse("shop.toml", text, overrides)
+    parse("shop.toml", &text, &[])
 }
 
 fn run_advise(scenario: &Scenario, keep: &[&str]) -> Advice {
@@ -63,8 +59,8 @@ fn idle_cluster_loses_no_requests() {
 fn unreached_concurrency_limit_does_not_change_the_result() {
     let plan = lossless_scenario("eks-managed", "");
     let text = scenario::document(&plan).replace("pre_stop = \"15s\"\n", "");
-    let without = run(&parse_with_overrides(&text, &[]), 3);
-    let with = run(&parse_with_overrides(&text, &["app.web.concurrency=1000000"]), 3);
+    let without = run(&parse("shop.toml", &text, &[]), 3);
+    let with = run(&parse("shop.toml", &text, &["app.web.concurrency=1000000"]), 3);
     assert!(without.requests.lost > 0, "there is something that could change");
     assert_eq!(with.requests, without.requests);
 }
@@ -130,17 +126,14 @@ fn harm_that_a_fault_causes_without_an_upgrade_does_not_refute() {
 
 #[test]
 fn fault_that_does_more_harm_during_an_upgrade_refutes_and_stays_in_the_counterexample() {
-    // Shrink the cluster to two workers, so that losing one while the other is drained takes down the workload's last
-    // pod.
-    let plan = parse_with_overrides(
-        &scenario::document(&lossless_scenario("kops", "")).replace("count = 4", "count = 2"),
-        &[],
-    );
+    // Use only two workers, so that losing one while the other is drained takes down the workload's last pod.
+    let plan =
+        parse("shop.toml", &scenario::document(&lossless_scenario("kops", "")).replace("count = 4", "count = 2"), &[]);
     let proof = prove(&plan, &single_fault_request(&["node-power-off"]), &mut exec_options(2)).expect("it ends");
     assert_eq!(proof.verdict, Verdict::Refuted, "{}", proof.finding);
     let found = proof.counterexample.expect("a refutation has one");
     assert!(proof.finding.contains(&found.plans_own.message), "the headline speaks of this plan: {}", proof.finding);
-    let small = parse_with_overrides(&found.scenario, &[]);
+    let small = parse("shop.toml", &found.scenario, &[]);
     assert_eq!((run(&small, found.seed).verdict, small.faults.len()), (Verdict::Refuted, 1));
     let mut calm = small;
     calm.faults.clear();
@@ -155,15 +148,14 @@ fn applied_advice_passes_and_every_change_is_needed() {
             .replace("pre_stop = \"15s\"\n", "")
             .replace("on_sigterm = \"drain\"\n", "")
             .replace("readiness = {}\n", "");
-        let plan = parse_with_overrides(&careless, &["app.web.replicas=1"]);
+        let plan = parse("shop.toml", &careless, &["app.web.replicas=1"]);
         let advice = run_advise(&plan, &[]);
         assert!(advice.before.failing > 0 && advice.holds() && !advice.changes.is_empty(), "{strategy}: {advice:#?}");
-        let applied = parse_with_overrides(&advice.document, &[]);
+        let applied = parse("shop.toml", &advice.document, &[]);
         for seed in 1..=20 {
             assert_eq!(run(&applied, seed).verdict, Verdict::Holds, "{strategy}, seed {seed}");
         }
-        // Every advised change must be necessary, except the PodDisruptionBudget, which is advised as standard
-        // practice.
+        // Every advised change must be necessary, except the PDB, which is advised as standard practice.
         for change in advice.changes.iter().filter(|change| change.path != "app.web.pdb") {
             assert!(change.without.failing > 0, "{strategy}: {} is needed", change.path);
         }
@@ -172,7 +164,8 @@ fn applied_advice_passes_and_every_change_is_needed() {
 
 #[test]
 fn a_cluster_that_is_never_healthy_gets_no_advice_and_no_verdict() {
-    let scenario = parse_with_overrides(
+    let scenario = parse(
+        "shop.toml",
         &scenario::document(&lossless_scenario("kops", "")),
         &["app.web.cpu=1900", "app.web.replicas=9"],
     );
@@ -191,9 +184,9 @@ fn advise_honours_the_stop_flag() {
 #[test]
 fn advice_does_not_change_kept_keys() {
     let plan = scenario::document(&lossless_scenario("eks-managed", "")).replace("pre_stop = \"15s\"\n", "");
-    let free = run_advise(&parse_with_overrides(&plan, &[]), &[]);
+    let free = run_advise(&parse("shop.toml", &plan, &[]), &[]);
     assert!(free.changes.iter().any(|change| change.path == "app.web.pre_stop"), "{free:#?}");
-    let bound = run_advise(&parse_with_overrides(&plan, &[]), &["app.web"]);
+    let bound = run_advise(&parse("shop.toml", &plan, &[]), &["app.web"]);
     assert!(bound.changes.iter().all(|change| !change.path.starts_with("app.web")), "{bound:#?}");
     assert!(!bound.holds() && !bound.remains.is_empty());
 }
@@ -203,7 +196,7 @@ fn advice_does_not_change_kept_keys() {
 #[test]
 fn two_pods_with_one_volume_on_two_nodes_are_never_healthy() {
     let scenario = lossless_scenario("kops", "[app.ci]\nreplicas = 2\nspread = \"one-per-host\"\nvolume = {}\n");
-    let scenario = parse_with_overrides(&scenario::document(&scenario), &["node_pool.workers.zones=1"]);
+    let scenario = parse("shop.toml", &scenario::document(&scenario), &["node_pool.workers.zones=1"]);
     let ran = rollproof::sim::run(&scenario, 1, rollproof::sim::RunOptions::default());
     let error = ran.map(|_| "it runs").expect_err("the second pod waits for ever").to_string();
     assert!(error.contains("one ReadWriteOnce volume, which is attached to another node"), "{error}");
@@ -225,7 +218,7 @@ fn advice_explains_why_a_single_volume_workload_cannot_scale() {
 fn pod_that_became_ready_just_before_a_node_partition_is_ready_after_it() {
     let text = scenario::document(&lossless_scenario("none", "[limits]\nhorizon = \"15m\"\n"));
     let alone = ["app.web.replicas=1", "app.web.restart_at=\"2m\""];
-    let calm = common::finished(&parse_with_overrides(&text, &alone), 1, true);
+    let calm = common::finished(&parse("shop.toml", &text, &alone), 1, true);
     let ready = |record: &&rollproof::observe::trace::Record| {
         record.at.secs_f64() > 121.0
             && matches!(record.fact, rollproof::world::fact::Fact::PodReady { ready: true, .. })
@@ -234,7 +227,7 @@ fn pod_that_became_ready_just_before_a_node_partition_is_ready_after_it() {
     let at = records.iter().find(ready).expect("the new pod").at.nanos() / 1_000_000;
     for (machine, after) in (1..=4).flat_map(|machine| (0..30).step_by(3).map(move |after| (machine, after))) {
         let cut = format!("fault=[{{kind=\"node-link-cut\",target=\"workers-{machine}\",at=\"{}ms\"}}]", at + after);
-        let outcome = run(&parse_with_overrides(&text, &[alone[0], alone[1], &cut]), 1);
+        let outcome = run(&parse("shop.toml", &text, &[alone[0], alone[1], &cut]), 1);
         let lasting = outcome.reasons.iter().find(|reason| reason.law == "availability");
         assert!(lasting.is_none(), "workers-{machine}, {after} ms after it was Ready: {lasting:?}");
     }
@@ -256,7 +249,7 @@ fn advise_suggests_a_key_for_an_unknown_path_in_the_keep_option() {
 fn proof_stops_sampling_after_a_refuting_batch() {
     let careless = scenario::document(&lossless_scenario("eks-managed", "")).replace("pre_stop = \"15s\"\n", "");
     let asked = ProveOptions { faults: 0, seeds: 100_000, bound: 0.05, ..single_fault_request(&[]) };
-    let proof = prove(&parse_with_overrides(&careless, &[]), &asked, &mut exec_options(2)).expect("it ends");
+    let proof = prove(&parse("shop.toml", &careless, &[]), &asked, &mut exec_options(2)).expect("it ends");
     let runs: u64 = proof.stages.iter().map(|stage| stage.tally.runs).sum();
     assert_eq!(proof.verdict, Verdict::Refuted);
     assert!(runs < 2_000, "{runs} runs, though the first ones refute");

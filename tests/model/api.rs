@@ -32,8 +32,7 @@ fn built_scenario_round_trips_through_toml() {
     let read = Scenario::from_toml(&document(&built)).expect("what was built reads back");
     assert_eq!(built.hash, read.hash);
     assert_eq!(built.faults.len(), 1);
-    // Run both scenarios. Their TOML is formatted differently, so remove the line numbers from their findings before
-    // comparing.
+    // The two scenarios have differently formatted TOML, so remove the line numbers from the findings of their runs.
     let [built_outcome, read_outcome] = [built, read].map(|scenario| {
         let mut outcome = scenario.run(3).expect("it runs");
         outcome.findings.iter_mut().for_each(|finding| finding.location = None);

@@ -1,33 +1,29 @@
 //! Request loss behind a LoadBalancer Service when a node has no pod, is removed or stops responding.
 
+use rollproof::scenario::Scenario;
 use rollproof::sim::Outcome;
 
 use crate::common::{parse, run};
 
+/// A scenario with four workers and a workload `web` behind a load balancer. The arguments are TOML: the top-level
+/// settings, the load balancer's keys and the workload's keys.
+fn balancer_scenario(name: &str, settings: &str, balancer: &str, web: &str) -> Scenario {
+    let text = format!(
+        "schema = 1\n{settings}\n[[node_pool]]\nname = 'workers'\ncount = 4\n\
+         [app.web]\nservice = 'LoadBalancer'\nload_balancer = {{ {balancer} }}\n{web}\n"
+    );
+    parse(name, &text, &[])
+}
+
 /// Simulates two pods on four nodes behind a load balancer. `extra_toml`, such as a fault, is appended to the scenario.
 fn run_behind_balancer(balancer: &str, extra_toml: &str, seed: u64) -> Outcome {
-    let text = format!(
-        r#"
-schema = 1
-cluster.version = {{ from = "1.33.4", to = "1.33.4" }}
-strategy = {{ name = "none" }}
-limits = {{ horizon = "15m" }}
-
-[[node_pool]]
-name = "workers"
-count = 4
-
-[app.web]
-replicas = 2
-readiness = {{ period = "5s" }}
-service = "LoadBalancer"
-load_balancer = {{ {balancer} }}
-traffic.users = {{ from = "outside", rps = 50 }}
-
-{extra_toml}
-"#
-    );
-    run(&parse("balancers", &text, &[]), seed)
+    let settings = r#"cluster.version = { from = "1.33.4", to = "1.33.4" }
+strategy = { name = "none" }
+limits = { horizon = "15m" }"#;
+    let web = r#"replicas = 2
+readiness = { period = "5s" }
+traffic.users = { from = "outside", rps = 50 }"#;
+    run(&balancer_scenario("balancers", settings, balancer, &format!("{web}\n{extra_toml}")), seed)
 }
 
 #[test]
@@ -90,25 +86,12 @@ fn client_times_out_before_a_slow_load_balancer_retry() {
 /// The streams lost when a node is cordoned on Kubernetes 1.18, which removes it from the load balancer. A PDB prevents
 /// all evictions.
 fn streams_lost_on_cordon(balancer: &str) -> u64 {
-    let text = format!(
-        r#"
-schema = 1
-cluster.version = {{ from = "1.18.4", to = "1.18.4" }}
-strategy = {{ name = "kubectl-drain", start = "2m", nodes = "workers-1", drain_timeout = "10m" }}
-
-[[node_pool]]
-name = "workers"
-count = 4
-
-[app.web]
-replicas = 2
-pdb = {{ max_unavailable = 0 }}
-service = "LoadBalancer"
-load_balancer = {{ {balancer} }}
-traffic.users = {{ from = "outside", connections = "stream", streams = 400 }}
-"#
-    );
-    run(&parse("cordoned", &text, &[]), 1).requests.lost
+    let settings = r#"cluster.version = { from = "1.18.4", to = "1.18.4" }
+strategy = { name = "kubectl-drain", start = "2m", nodes = "workers-1", drain_timeout = "10m" }"#;
+    let web = r#"replicas = 2
+pdb = { max_unavailable = 0 }
+traffic.users = { from = "outside", connections = "stream", streams = 400 }"#;
+    run(&balancer_scenario("cordoned", settings, balancer, web), 1).requests.lost
 }
 
 // Sources: kubernetes legacy-cloud-providers/aws/aws.go: no connection draining unless annotated;
@@ -125,30 +108,17 @@ fn deregistering_a_node_cuts_streams_on_aws_and_gcp_but_not_azure() {
 
 /// The longest outage, in seconds, during a rolling restart of a single pod.
 fn rolling_restart_outage_secs(balancer: &str) -> f64 {
-    let text = format!(
-        r#"
-schema = 1
-cluster.version = {{ from = "1.33.4", to = "1.33.4" }}
-strategy = {{ name = "none" }}
-limits = {{ horizon = "40m" }}
-
-[[node_pool]]
-name = "workers"
-count = 4
-
-[app.web]
-replicas = 1
-readiness = {{ period = "5s" }}
+    let settings = r#"cluster.version = { from = "1.33.4", to = "1.33.4" }
+strategy = { name = "none" }
+limits = { horizon = "40m" }"#;
+    let web = r#"replicas = 1
+readiness = { period = "5s" }
 on_sigterm = "drain"
 pre_stop = "25s"
 grace = "1m"
 restart_at = "2m"
-service = "LoadBalancer"
-load_balancer = {{ {balancer} }}
-traffic.users = {{ from = "outside", rps = 50 }}
-"#
-    );
-    run(&parse("restarted", &text, &[]), 1).requests.longest_outage_s
+traffic.users = { from = "outside", rps = 50 }"#;
+    run(&balancer_scenario("restarted", settings, balancer, web), 1).requests.longest_outage_s
 }
 
 // Source: aws-load-balancer-controller docs/deploy/pod_readiness_gate.md: without the gate, a rollout outruns the load

@@ -3,7 +3,6 @@
 use rollproof::import::{InputFiles, Options, import};
 use rollproof::prove::advise::{AdviseOptions, advise};
 use rollproof::prove::review;
-use rollproof::scenario::{self, Scenario};
 use rollproof::sim::outcome::UpgradeResult;
 use rollproof::sim::{Outcome, RunOptions};
 
@@ -11,10 +10,6 @@ use crate::common::{exec_options, try_parse};
 
 const CLIENT_NODE_POOL_TOML: &str =
     "{ name = 'clients', count = 1, upgrade = false, runs_apps = false, in_load_balancer = false }";
-
-fn try_parse_scenario(text: &str, overrides: &[&str]) -> Result<Scenario, scenario::ScenarioError> {
-    try_parse("test.toml", text, overrides)
-}
 
 fn scenario_toml(strategy: &str, worker_pool_keys: &str, extra_toml: &str) -> String {
     format!(
@@ -24,7 +19,7 @@ fn scenario_toml(strategy: &str, worker_pool_keys: &str, extra_toml: &str) -> St
 }
 
 fn run_seed(text: &str, overrides: &[&str], seed: u64) -> Outcome {
-    let scenario = try_parse_scenario(text, overrides).unwrap_or_else(|refused| panic!("{refused}"));
+    let scenario = try_parse("test.toml", text, overrides).unwrap_or_else(|refused| panic!("{refused}"));
     review::run(&scenario, seed, RunOptions { trace: true, ..RunOptions::default() })
         .expect("the scenario runs")
         .outcome
@@ -117,7 +112,7 @@ fn scenario_toml_with_subnet(strategy: &str, addresses: u32) -> String {
 fn advised_changes(text: &str, overrides: &[&str]) -> Vec<String> {
     let mut question = AdviseOptions::default();
     question.seeds = 1;
-    let scenario = try_parse_scenario(text, overrides).expect("the scenario is valid");
+    let scenario = try_parse("test.toml", text, overrides).expect("the scenario is valid");
     let advice = advise(&scenario, &question, &mut exec_options(1)).expect("the search ends");
     assert!(advice.holds(), "{advice:#?}");
     advice.changes.iter().map(|change| format!("{}={}", change.path, change.value)).collect()
@@ -154,7 +149,8 @@ fn advice_lowers_the_surge_or_enlarges_the_subnet() {
 fn a_subnet_of_an_unknown_pool_is_rejected() {
     let text = scenario_toml_with_subnet("aks-rolling", 251).replace("{ workers = 101 }", "{ worker = 101 }");
     assert!(
-        try_parse_scenario(&text, &[]).is_err_and(|refused| refused.to_string().contains("did you mean `workers`?"))
+        try_parse("test.toml", &text, &[])
+            .is_err_and(|refused| refused.to_string().contains("did you mean `workers`?"))
     );
 }
 
@@ -177,7 +173,7 @@ fn the_subnet_of_a_cluster_api_aks_cluster_is_imported() {
 #[test]
 fn etcd_3_7_needs_3_6_11_first() {
     let text = scenario_toml("kubeadm", "count = 1", "").replace("1.32.9", "1.36.2").replace("1.33.5", "1.37.0");
-    let warnings = |overrides| format!("{:?}", try_parse_scenario(&text, overrides).unwrap().warnings);
+    let warnings = |overrides| format!("{:?}", try_parse("test.toml", &text, overrides).unwrap().warnings);
     assert!(warnings(&[]).contains("to 3.7.0 is not supported") && !warnings(&[]).contains("newer than"));
     assert!(!warnings(&["cluster.etcd.version.from=3.6.11"]).contains("is not supported"));
 }

@@ -38,8 +38,7 @@ fn idle_time_after_an_upgrade_adds_no_events() {
     assert!(month.sim_seconds - hour.sim_seconds == 719.0 * 3600.0);
 }
 
-/// Counts only the events of the workers' upgrade, because those of the control plane are not proportional to the node
-/// count.
+/// Counts only the events of the workers' upgrade: those of the control plane do not grow with the node count.
 #[test]
 fn events_grow_linearly_with_nodes() {
     let per_node = |nodes: u32| {

@@ -14,8 +14,7 @@ const CONFIDENCE_LEVEL: f64 = 0.95;
 /// The mean time between crashes of the etcd member, in seconds.
 const MEAN_UPTIME_S: f64 = 3_000.0;
 const RUN_LENGTH_S: f64 = 720.0;
-/// The number of seeds that are simulated to compute one confidence interval. A sequential test may stop before using
-/// them all.
+/// The number of seeds for one confidence interval. A sequential test may stop before it has used them all.
 const MAX_SEEDS_PER_REPETITION: u64 = 100;
 
 fn etcd_crash_scenario() -> Scenario {

@@ -100,8 +100,7 @@ fn flagger_rolls_back_after_interval_times_threshold() {
         let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("it is rolled back");
         assert_eq!(aborted.since(first_failed), Span::secs(interval) * threshold);
         assert_eq!(canary_weights(&finished), [10]);
-        // Until the rollback, the canary gets 10% of 200 requests per second and fails half of them: 10 errors per
-        // second.
+        // Until the rollback, the canary gets 10% of 200 requests per second and fails half: 10 errors per second.
         let expected_errors = 10.0 * (interval * (1 + threshold)) as f64;
         let errors = lost_requests(&finished, LossCause::ServerError) as f64;
         assert!(
@@ -343,8 +342,7 @@ fn per_request_and_interval_modes_agree_on_server_errors() {
         (outcome.requests.lost as f64, outcome.requests.expected_lost)
     };
     let (interval_mode, per_request_mode) = (of("interval"), of("per-request"));
-    // In per-request mode the number of arrivals is random, so its expected loss may differ by 3% from that of interval
-    // mode.
+    // Arrivals are random in per-request mode, so its expected loss may differ by 3% from that of interval mode.
     assert!(
         (interval_mode.1 - per_request_mode.1).abs() < 0.03 * interval_mode.1,
         "{interval_mode:?} {per_request_mode:?}"

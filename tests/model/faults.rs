@@ -7,7 +7,7 @@ use rollproof::world::fact::{Fact, StepPhase};
 use rollproof::world::ids::{MasterId, PodId};
 use rollproof::world::store::{Component, NodeReady};
 
-use crate::common::{client_pool_toml, event_times, fault_toml, parse, run_traced};
+use crate::common::{GRACEFUL_WEB_TOML, client_pool_toml, event_times, fault_toml, parse, run_traced};
 
 /// A scenario with three control-plane nodes, three workers and a three-replica workload with clients, plus the tables
 /// in `extra_toml`.
@@ -29,15 +29,7 @@ fn scenario_with_overrides(strategy: &str, extra_toml: &str, overrides: &[&str])
         name = "workers"
         count = 3
         {client_pool}
-        [app.web]
-        replicas = 3
-        spread = "hosts"
-        max_skew = 2
-        pre_stop = "10s"
-        grace = "60s"
-        on_sigterm = "drain"
-        readiness = {{ period = "2s" }}
-        pdb = {{ max_unavailable = 1 }}
+        {GRACEFUL_WEB_TOML}
         [app.web.traffic.new]
         from = "pool:clients"
         connections = "new"

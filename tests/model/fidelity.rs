@@ -170,8 +170,7 @@ fn too_wide_a_model_fails_coverage_and_if_extreme_every_metric() {
     );
     assert!(true_model.figures.iter().all(|row| row.verdict == MetricVerdict::Fits));
     assert!(true_model.coverage.iter().all(|test| test.fits), "{:?}", true_model.coverage);
-    // A simulated distribution that is 2.5 times too wide still fits each single metric. Only the coverage test, below,
-    // detects it.
+    // A simulated distribution that is 2.5 times too wide fits each metric. Only the coverage test detects it.
     assert!(wide.figures.iter().all(|row| row.verdict == MetricVerdict::Fits));
     let half = wide.coverage.iter().find(|test| test.percent == 50).expect("it is tested");
     assert!(!half.fits && half.p_many < FAMILY_ERROR && half.p_few > 0.5, "{half:?}");
@@ -248,8 +247,7 @@ fn simulation_uses_the_experiments_parameters() {
     assert!((900.0..=1000.0).contains(&ok), "{ok} of 1000");
 }
 
-// A real cluster refused 21 to 38 requests and black-holed 48 to 140 without a preStop hook, and lost none with a 5 s
-// hook.
+// Without a preStop hook, a real cluster refused 21 to 38 requests and black-holed 48 to 140; with a 5 s hook, none.
 #[test]
 fn five_second_prestop_hook_prevents_loss_in_a_rolling_restart() {
     let names = ["ok", "refused", "black hole"];
@@ -351,8 +349,7 @@ mod page {
     use rollproof::report::look::TerminalStyle;
     use rollproof::report::{fidelity_plot, fidelity_text, json};
 
-    /// Builds a `rollproof fidelity` report from made-up measured and simulated values, so that it does not change with
-    /// the simulator.
+    /// A `rollproof fidelity` report of made-up values, so that it does not change with the simulator.
     fn synthetic_report() -> FidelityReport {
         let mut samples = super::synthetic_samples(1.0, 3);
         samples[1].simulated.iter_mut().for_each(|value| *value = value.map(|value| value - 15.0));

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use rollproof::prove::{Proof, ProveOptions, ask, prove};
-use rollproof::scenario::{self, Scenario};
+use rollproof::scenario::Scenario;
 use rollproof::sim::outcome::Verdict;
 
 use crate::common::{exec_options, load, repository_root};
@@ -179,11 +179,11 @@ mod shrinking {
     ) -> Option<Scenario> {
         let mut table = table.clone();
         changes.into_iter().for_each(|(path, value)| apply_change(&mut table, path, value.as_ref()));
-        scenario::parse("near.toml", &table.to_string(), &[], None).ok()
+        crate::common::try_parse("near.toml", &table.to_string(), &[]).ok()
     }
 
     fn scenario_table(name: &str) -> Table {
-        scenario::document(&load_flaw_scenario(name)).parse().expect("it is TOML")
+        rollproof::scenario::document(&load_flaw_scenario(name)).parse().expect("it is TOML")
     }
 
     /// Generates valid mutations of the correct (`-repaired`) scenario for `flaw`. Each key change that introduces

@@ -8,7 +8,7 @@ use rollproof::world::ids::NodeId;
 use rollproof::world::spec::ScaleIn;
 use rollproof::world::store::NodeReady;
 
-use crate::common::{fault_toml, parse, run_traced};
+use crate::common::{GRACEFUL_WEB_TOML, fault_toml, parse, run_traced};
 
 /// A scenario with three control-plane nodes, three workers in three zones, a three-replica workload and `extra_toml`.
 fn base_scenario(strategy: &str, extra_toml: &str) -> Scenario {
@@ -24,15 +24,7 @@ fn base_scenario(strategy: &str, extra_toml: &str) -> Scenario {
         count = 3
         zones = 3
         machine = "ec2-image"
-        [app.web]
-        replicas = 3
-        spread = "hosts"
-        max_skew = 2
-        pre_stop = "10s"
-        grace = "60s"
-        on_sigterm = "drain"
-        readiness = {{ period = "2s" }}
-        pdb = {{ max_unavailable = 1 }}
+        {GRACEFUL_WEB_TOML}
         [strategy]
         name = "{strategy}"
         {extra_toml}

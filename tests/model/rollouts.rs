@@ -6,7 +6,7 @@ use rollproof::sim::outcome::{UpgradeResult, Verdict};
 use rollproof::world::fact::Fact;
 use rollproof::world::ids::PodId;
 
-use crate::common::{finished, load, parse, run};
+use crate::common::{client_pool_toml, finished, load, parse, run};
 
 /// A scenario with three workers in three zones, a client node, these workloads, and no upgrade.
 fn scenario_with_apps(apps: &str, overrides: &[&str]) -> Scenario {
@@ -20,19 +20,13 @@ replicas = 3
 name = \"workers\"
 count = 3
 zones = 3
-[[node_pool]]
-name = \"clients\"
-count = 1
-upgrade = false
-runs_apps = false
-in_load_balancer = false
 [strategy]
 name = \"none\"
 [limits]
 horizon = \"20m\"
 tail = \"10s\"
 ";
-    parse("rollouts.toml", &format!("{head}{apps}"), overrides)
+    parse("rollouts.toml", &format!("{head}{}{apps}", client_pool_toml(1)), overrides)
 }
 
 const WEB_DEPLOYMENT_TOML: &str = "\

@@ -130,8 +130,7 @@ fn downtime_of_etcd_model(running_members: usize, failures: u64) -> DowntimeFrac
     downtime
 }
 
-/// Simulates one cluster. Only the first `running_members` members run; the others are stopped at the start and stay
-/// down.
+/// Simulates one cluster in which only the first `running_members` etcd members run. The others stay down.
 fn add_downtime_of_one_cluster(running_members: usize, seed: u64, downtime: &mut DowntimeFractions) {
     let warm_up = Time::ZERO + downtime.batch_length / 10;
     let end = warm_up + downtime.batch_length;

@@ -17,9 +17,8 @@ impl Batches {
         Batches { numerators_and_denominators: vec![(0.0, 0.0); count] }
     }
 
-    /// Adds to the numerator and the denominator of the ratio in batch `index`. An index beyond the last batch is
-    /// ignored.
-    pub fn add(&mut self, index: usize, numerator: f64, among: f64) {
+    /// Adds to the numerator and the denominator of batch `index`. An index beyond the last batch is ignored.
+    pub fn add(&mut self, index: usize, numerator: f64, denominator: f64) {
         if let Some(sums) = self.numerators_and_denominators.get_mut(index) {
             sums.0 += numerator;
             sums.1 += denominator;

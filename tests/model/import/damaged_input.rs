@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicBool;
 use super::*;
 use rollproof::import::{GlobPattern, Input, code};
 
-use crate::common::TestDir;
+use crate::common::{BLOCKING_PDB_YAML, TestDir};
 
 const WEB_DEPLOYMENT_YAML: &str = "\
 apiVersion: apps/v1
@@ -27,18 +27,6 @@ spec:
         image: nginx
         resources:
           requests: {cpu: 500m, memory: 256Mi}
-";
-
-const BLOCKING_PDB_YAML: &str = "\
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: web
-spec:
-  maxUnavailable: 0
-  selector:
-    matchLabels:
-      app: web
 ";
 
 const WEB_DEPLOYMENT_PATCH_YAML: &str = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web}\n\

@@ -108,6 +108,11 @@ impl PatchResult {
         scenario_value(&self.imported, "[app.web]", key).unwrap_or_else(|| "unset".to_owned())
     }
 
+    #[track_caller]
+    fn assert_web_setting(&self, key: &str, expected: &str) {
+        assert_eq!(self.patched_web_setting(key), expected, "{key}");
+    }
+
     /// Asserts that the one advised change could not be patched, and returns the instruction for making it manually.
     fn manual_instruction(&self) -> &str {
         let ([manual], [], []) = (&self.patch.manual[..], &self.patch.included[..], &self.object_files()[..]) else {
@@ -150,7 +155,8 @@ spec:
                 seconds: 60
 ";
     assert_eq!(patch.object_files()[0].1, expected);
-    assert_eq!([patch.patched_web_setting("pre_stop"), patch.patched_web_setting("grace")], ["\"60s\"", "\"65s\""]);
+    patch.assert_web_setting("pre_stop", "\"60s\"");
+    patch.assert_web_setting("grace", "\"65s\"");
 }
 
 #[test]
@@ -235,7 +241,7 @@ fn a_readiness_probe_reuses_a_health_endpoint_and_never_probes_udp() {
     );
     let reused = patch_manifests(&live, &["readiness={period='2s'}"]);
     assert!(reused.file_text("deployment-web.yaml").contains("httpGet:\n              path: /healthz\n"));
-    assert_eq!(reused.patched_web_setting("readiness"), "{ period = \"2s\" }");
+    reused.assert_web_setting("readiness", "{ period = \"2s\" }");
     let tcp = patch_manifests(&web_manifests_with_containers(WEB_CONTAINER_YAML), &["readiness={}"]);
     assert!(
         tcp.file_text("deployment-web.yaml").contains("tcpSocket:\n              port: http\n")
@@ -256,7 +262,7 @@ fn startup_probe_copies_the_liveness_check_unless_it_may_contain_a_credential() 
     };
     let patch = of("ping, '6379'");
     assert!(patch.file_text("deployment-web.yaml").contains("- ping\n                - \"6379\"\n"));
-    assert_eq!(patch.patched_web_setting("startup"), "{ period = \"5s\", failure_threshold = 24 }");
+    patch.assert_web_setting("startup", "{ period = \"5s\", failure_threshold = 24 }");
     assert!(of("ping, --password=hunter2").manual_instruction().contains("credential"));
 }
 
@@ -315,7 +321,7 @@ fn under_an_autoscaler_the_minimum_is_raised_instead_of_the_replicas() {
     let patch =
         patch_manifests(&(web_manifests_with_containers(WEB_CONTAINER_YAML) + &hpa), &["replicas=2", "hpa.min=2"]);
     assert_eq!(patch.file_names(), ["hpa-web.yaml"]);
-    assert_eq!(patch.patched_web_setting("replicas"), "2");
+    patch.assert_web_setting("replicas", "2");
     assert!(patch.file_text("hpa-web.yaml").ends_with("spec:\n  minReplicas: 2\n  maxReplicas: 2\n"));
     let keda = flow_style_manifest("keda.sh/v1alpha1", "ScaledObject", "name: web", &format!("spec: {{{target}}}"));
     let patch = patch_manifests(&(web_manifests_with_containers(WEB_CONTAINER_YAML) + &keda), &["replicas=2"]);
@@ -331,21 +337,15 @@ fn replicas_added_to_a_healthy_live_workload_are_not_imported_as_missing_pods() 
             .replacen("spec: {", status, 1)
             .replace("Deployment", kind);
         let patch = patch_manifests(&live, &["replicas=2"]);
-        assert_eq!(
-            [patch.patched_web_setting("replicas"), patch.patched_web_setting("pods")],
-            ["2", "unset"],
-            "{kind}"
-        );
+        patch.assert_web_setting("replicas", "2");
+        patch.assert_web_setting("pods", "unset");
         let target = format!("spec: {{scaleTargetRef: {{kind: {kind}, name: web}}, maxReplicas: 5}}");
         let scaled = patch_manifests(
             &(live + &flow_style_manifest("autoscaling/v2", "HorizontalPodAutoscaler", "name: web", &target)),
             &["replicas=2"],
         );
-        assert_eq!(
-            [scaled.patched_web_setting("replicas"), scaled.patched_web_setting("pods")],
-            ["2", "unset"],
-            "{kind}"
-        );
+        scaled.assert_web_setting("replicas", "2");
+        scaled.assert_web_setting("pods", "unset");
     }
 }
 
@@ -364,16 +364,11 @@ fn spread_patch_uses_only_fields_the_cluster_supports_and_keeps_other_constraint
         );
         let patch = patch_manifests(&deployment_manifest("web", "", &soft), &["spread='hosts'"]);
         assert!(patch.file_text("deployment-web.yaml").contains(operation), "{key}");
-        assert_eq!(
-            [patch.patched_web_setting("spread"), patch.patched_web_setting("node_taints_policy")],
-            ["\"hosts\"", "\"Honor\""]
-        );
+        patch.assert_web_setting("spread", "\"hosts\"");
+        patch.assert_web_setting("node_taints_policy", "\"Honor\"");
     }
-    assert_eq!(
-        patch_manifests(&web_manifests_with_containers(WEB_CONTAINER_YAML), &["spread='one-per-host'"])
-            .patched_web_setting("spread"),
-        "\"one-per-host\""
-    );
+    patch_manifests(&web_manifests_with_containers(WEB_CONTAINER_YAML), &["spread='one-per-host'"])
+        .assert_web_setting("spread", "\"one-per-host\"");
 }
 
 #[test]
@@ -387,13 +382,8 @@ fn load_balancer_settings_go_to_the_service_and_the_namespace() {
     let classic = behind(&format!("{aws}internal: 'true'"), "externalTrafficPolicy: Local, ");
     let patch =
         patch_manifests(&classic, &["load_balancer.draining='60s'", "load_balancer.external_traffic_policy='Cluster'"]);
-    assert_eq!(
-        [
-            patch.patched_web_setting("load_balancer.draining"),
-            patch.patched_web_setting("load_balancer.external_traffic_policy")
-        ],
-        ["\"60s\"", "unset"]
-    );
+    patch.assert_web_setting("load_balancer.draining", "\"60s\"");
+    patch.assert_web_setting("load_balancer.external_traffic_policy", "unset");
     assert!(patch.patch.restarts.is_empty() && !patch.file_text("service-web.yaml").contains("null"));
 
     let nlb = behind(&format!("{aws}type: nlb-ip, {aws}target-group-attributes: stickiness.enabled=true"), "");
@@ -406,21 +396,15 @@ fn load_balancer_settings_go_to_the_service_and_the_namespace() {
     let gate = ["load_balancer.readiness_gate=true"];
     assert!(patch_manifests(&nlb, &gate).manual_instruction().contains("kubectl label namespace"));
     let namespace = flow_style_manifest("v1", "Namespace", "name: default", "spec: {}");
-    assert_eq!(patch_manifests(&(nlb + &namespace), &gate).patched_web_setting("load_balancer.readiness_gate"), "true");
+    patch_manifests(&(nlb + &namespace), &gate).assert_web_setting("load_balancer.readiness_gate", "true");
 }
 
 #[test]
 fn an_injected_proxy_is_configured_with_annotations() {
     for mark in ["sidecar.istio.io/inject: 'true'", "linkerd.io/inject: enabled"] {
         let meshed = deployment_manifest("web", mark, &format!("containers: [{WEB_CONTAINER_YAML}]"));
-        assert_eq!(
-            patch_manifests(&meshed, &["sidecar.native=true"]).patched_web_setting("sidecar"),
-            "{ native = true }"
-        );
-        assert_eq!(
-            patch_manifests(&meshed, &["sidecar.pre_stop='20s'"]).patched_web_setting("sidecar"),
-            "{ pre_stop = \"20s\" }"
-        );
+        patch_manifests(&meshed, &["sidecar.native=true"]).assert_web_setting("sidecar", "{ native = true }");
+        patch_manifests(&meshed, &["sidecar.pre_stop='20s'"]).assert_web_setting("sidecar", "{ pre_stop = \"20s\" }");
     }
 }
 

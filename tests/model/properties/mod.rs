@@ -178,7 +178,8 @@ proptest! {
         assert_trace_is_ordered(&outcome, &trace);
         // Check node versions only for strategies that upgrade every node. A custom plan may skip a node group, and
         // some strategies upgrade nothing.
-        let upgrades_all_nodes = CATALOG.iter().any(|tool| tool.entry.name == outcome.strategy && tool.target == TargetVersionUse::Needed);
+        let upgrades_all_nodes =
+            CATALOG.iter().any(|tool| tool.entry.name == outcome.strategy && tool.target == TargetVersionUse::Needed);
         if upgrades_all_nodes && outcome.upgrade.result == UpgradeResult::Completed {
             assert_upgraded(&scenario, &trace);
         }

@@ -84,6 +84,11 @@ fn allowed_violations(name: &str) -> &'static [&'static str] {
     KNOWN_VIOLATIONS.iter().find(|breaks| breaks.strategy == name).map_or(&[], |breaks| breaks.invariants)
 }
 
+fn assert_only_known_violations(name: &str, outcome: &Outcome) {
+    let all_known = violated_invariants(outcome).iter().all(|law| allowed_violations(name).contains(law));
+    assert!(all_known, "{name}, seed {}: {:?}", outcome.seed, outcome.reasons);
+}
+
 #[test]
 fn every_strategy_completes_with_only_its_known_violations() {
     for name in strategy_names() {
@@ -91,12 +96,7 @@ fn every_strategy_completes_with_only_its_known_violations() {
         for seed in 1..=3 {
             let outcome = run(&scenario, seed);
             assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{name}: {:?}", outcome.upgrade.blocker);
-            let found = violated_invariants(&outcome);
-            assert!(
-                found.iter().all(|law| allowed_violations(name).contains(law)),
-                "{name}, seed {seed}: {:?}",
-                outcome.reasons
-            );
+            assert_only_known_violations(name, &outcome);
             let bad = KNOWN_VIOLATIONS.iter().find(|breaks| breaks.strategy == name);
             assert!(
                 bad.is_none_or(|breaks| !breaks.on_every_seed) || outcome.verdict == Verdict::Refuted,
@@ -118,13 +118,8 @@ fn violations_over_100_seeds_are_exactly_the_known_ones() {
         for seed in 1..=seeds {
             let outcome = run(&scenario, seed);
             assert_ne!(outcome.verdict, Verdict::Undecided, "{name}, seed {seed}: {:?}", outcome.reasons);
-            let found = violated_invariants(&outcome);
-            assert!(
-                found.iter().all(|law| allowed_violations(name).contains(law)),
-                "{name}, seed {seed}: {:?}",
-                outcome.reasons
-            );
-            violated.extend(found.into_iter().map(str::to_owned));
+            assert_only_known_violations(name, &outcome);
+            violated.extend(violated_invariants(&outcome).into_iter().map(str::to_owned));
         }
         // The invariants violated over all seeds must be exactly the known ones. A listed violation that no longer
         // occurs fails too, because its entry would hide a regression.

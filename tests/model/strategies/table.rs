@@ -184,7 +184,7 @@ fn leader_and_api_columns(trace: &Trace) -> (&'static str, &'static str) {
                 stopped.push(node);
                 // etcd transfers leadership on SIGTERM anyway, so what counts is whether this node was the leader when
                 // the tool began to replace it.
-                cut |= at_transition[node as usize].unwrap_or(leader) == Some(MasterId(node));
+                stopped_the_leader |= at_transition[node as usize].unwrap_or(leader) == Some(MasterId(node));
                 before += usize::from(!in_rotation[node as usize]);
             }
             _ => {}

@@ -198,7 +198,7 @@ impl Etcd {
         state.fast_forward_handled = single;
         // The only member of a cluster has no peers to wait for, so etcd fast-forwards its election timer by the
         // election timeout minus one tick.
-        me.fast_forwarded_ticks = if single { settings.election_ticks - 1 } else { 0 };
+        state.fast_forwarded_ticks = if single { settings.election_ticks - 1 } else { 0 };
         state.fast_forwarded_at = ctx.now;
         state.election_elapsed_ticks = state.fast_forwarded_ticks;
         state.resample_election_timeout(member, &settings, ctx);
@@ -232,7 +232,7 @@ impl Etcd {
             return;
         }
         // Advance the election timer. If the member has a leader, the next heartbeat resets the timer and undoes this.
-        me.fast_forwarded_ticks += ticks;
+        state.fast_forwarded_ticks += ticks;
         state.fast_forwarded_at = ctx.now;
         state.election_elapsed_ticks += ticks;
         if self.simulates_every_tick && state.election_elapsed_ticks >= state.election_timeout_ticks {

@@ -4,8 +4,7 @@ use crate::world::components::etcd::EtcdNotice;
 /// Creates a three-member cluster and kills its leader at 2 s. Returns the harness, the time of the kill and the
 /// surviving members.
 fn cluster_with_killed_leader(version: Version, seed: u64) -> (Harness, Time, Vec<MasterId>) {
-    let mut harness = HarnessConfig::new(3, version).build(seed);
-    harness.run_until(at_ms(2_000));
+    let mut harness = HarnessConfig::new(3, version).build_and_run(seed, at_ms(2_000));
     let leader = harness.leader();
     let survivors = harness.other_members(leader);
     harness.send_signal(leader, Signal::Kill);
@@ -46,12 +45,11 @@ fn a_write_at_a_member_that_knows_of_no_leader_waits_for_the_next_one() {
 
 #[test]
 fn a_leader_crash_resets_its_clients_but_replicated_writes_commit_later() {
-    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
-    harness.run_until(at_ms(2_000));
+    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build_and_run(1, at_ms(2_000));
     let leader = harness.leader();
     harness.propose(leader, 1);
     // After 1 ms, the write has reached both followers (0.5 ms) but is not yet committed (their fsync takes 3 ms).
-    lab.run_for(Span::millis(1));
+    harness.run_for(Span::millis(1));
     harness.propose(leader, 2);
     harness.send_signal(leader, Signal::Kill);
     assert_eq!(harness.write_result(1), Some((harness.fake.now, Err(ApiError::Reset))));
@@ -61,8 +59,7 @@ fn a_leader_crash_resets_its_clients_but_replicated_writes_commit_later() {
 
 #[test]
 fn a_pending_write_replicated_to_a_surviving_member_succeeds_under_the_next_leader() {
-    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
-    harness.run_until(at_ms(2_000));
+    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build_and_run(1, at_ms(2_000));
     let (leader, follower) = (harness.leader(), harness.follower());
     harness.propose(follower, 1);
     harness.run_for(Span::micros(1_200));
@@ -75,8 +72,7 @@ fn a_pending_write_replicated_to_a_surviving_member_succeeds_under_the_next_lead
 
 #[test]
 fn without_quorum_writes_fail_after_7_s_but_may_commit_once_it_returns() {
-    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(6);
-    harness.run_until(at_ms(2_000));
+    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build_and_run(6, at_ms(2_000));
     let leader = harness.leader();
     let others = harness.other_members(leader);
     others.iter().for_each(|member| harness.send_signal(*member, Signal::Kill));
@@ -91,8 +87,7 @@ fn without_quorum_writes_fail_after_7_s_but_may_commit_once_it_returns() {
 
 #[test]
 fn a_terminating_member_refuses_new_clients_and_resets_the_rest_after_7_s() {
-    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(6);
-    harness.run_until(at_ms(2_000));
+    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build_and_run(6, at_ms(2_000));
     let follower = harness.follower();
     harness.send_signal(follower, Signal::Term);
     harness.propose(follower, 1);
@@ -104,8 +99,7 @@ fn writes_commit_in_the_order_in_which_they_were_accepted() {
     let mut setup = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE);
     setup.network_delay = Dist::Uniform { low: Span::micros(200), high: Span::millis(3) };
     setup.fsync_time = Dist::Uniform { low: Span::millis(1), high: Span::millis(9) };
-    let mut harness = setup.build(9);
-    harness.run_until(at_ms(2_000));
+    let mut harness = setup.build_and_run(9, at_ms(2_000));
     for request in 0..300 {
         harness.propose(MasterId(request % 3), request);
         harness.run_for(Span::micros(400));

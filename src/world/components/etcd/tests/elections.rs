@@ -6,7 +6,8 @@ fn election_durations_secs(setup: HarnessConfig, seeds: u64) -> Vec<f64> {
         .map(|seed| {
             let mut harness = setup.build(seed);
             // Run for a pseudo-random time, so that the leader's crash is unrelated to the members' Raft ticks.
-            lab.run_until(Time::from_nanos(3_000_000_000 + seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) % 1_000_000_000));
+            harness
+                .run_until(Time::from_nanos(3_000_000_000 + seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) % 1_000_000_000));
             let killed = harness.fake.now;
             harness.send_signal(harness.leader(), Signal::Kill);
             harness.run_for(Span::secs(30));
@@ -97,8 +98,7 @@ fn an_isolated_leader_serves_no_writes_and_steps_down_within_1_to_2_s() {
 #[test]
 fn a_rejoining_member_disrupts_the_leader_only_without_pre_vote() {
     for (version, disturbs) in [(ETCD_WITHOUT_PRE_VOTE, true), (ETCD_WITH_PRE_VOTE, false)] {
-        let mut harness = HarnessConfig::new(3, version).build(1);
-        harness.run_until(at_ms(2_000));
+        let mut harness = HarnessConfig::new(3, version).build_and_run(1, at_ms(2_000));
         let (leader, cut) = (harness.leader(), harness.follower());
         harness.set_network_link(cut, false);
         harness.run_for(Span::secs(10));
@@ -113,8 +113,7 @@ fn a_rejoining_member_disrupts_the_leader_only_without_pre_vote() {
 
 #[test]
 fn a_briefly_partitioned_follower_catches_up_without_a_leader_change() {
-    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(3);
-    harness.run_until(at_ms(2_000));
+    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build_and_run(3, at_ms(2_000));
     let (leader, cut) = (harness.leader(), harness.follower());
     harness.set_network_link(cut, false);
     harness.propose(leader, 7);
@@ -128,8 +127,7 @@ fn a_briefly_partitioned_follower_catches_up_without_a_leader_change() {
 
 #[test]
 fn an_idle_cluster_schedules_no_events_and_a_write_schedules_one() {
-    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(5);
-    harness.run_until(at_ms(3_600_000));
+    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build_and_run(5, at_ms(3_600_000));
     assert_eq!(harness.processed_events, 0);
     for request in 0..1_000 {
         harness.propose(MasterId(request % 3), request);
@@ -143,8 +141,7 @@ fn an_idle_cluster_schedules_no_events_and_a_write_schedules_one() {
 #[test]
 fn a_member_partitioned_for_hours_schedules_no_events() {
     for version in [ETCD_WITH_PRE_VOTE, ETCD_WITHOUT_PRE_VOTE] {
-        let mut harness = HarnessConfig::new(3, version).build(5);
-        harness.run_until(at_ms(1_000));
+        let mut harness = HarnessConfig::new(3, version).build_and_run(5, at_ms(1_000));
         let cut = harness.follower();
         harness.set_network_link(cut, false);
         harness.run_for(Span::mins(180));

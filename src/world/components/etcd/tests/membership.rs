@@ -11,9 +11,7 @@ use crate::world::messages::membership::Membership;
 const ETCD_VERSION_WITHOUT_LEARNERS: Version = Version::new(3, 3, 10);
 
 fn running_cluster(members: u32, version: Version) -> Harness {
-    let mut harness = HarnessConfig::new(members, version).build(1);
-    harness.run_until(at_ms(10_000));
-    harness
+    HarnessConfig::new(members, version).build_and_run(1, at_ms(10_000))
 }
 
 /// Returns each member's status (voter, learner or not in the cluster), by member index.
@@ -52,9 +50,8 @@ fn a_learner_does_not_count_toward_quorum_until_it_is_promoted() {
 fn a_learner_is_promoted_whichever_member_receives_the_request() {
     let network = Dist::Exponential { base: Span::micros(100), mean: Span::millis(5) };
     for seed in 0..40 {
-        let mut harness =
-            HarnessConfig { network_delay: network, ..HarnessConfig::new(3, ETCD_WITH_PRE_VOTE) }.build(seed);
-        harness.run_until(at_ms(10_000));
+        let mut harness = HarnessConfig { network_delay: network, ..HarnessConfig::new(3, ETCD_WITH_PRE_VOTE) }
+            .build_and_run(seed, at_ms(10_000));
         let new = harness.allocate_member_id();
         assert_eq!(harness.change_membership(MemberChange::AddLearner(new), 1), Ok(()), "seed {seed}");
         harness.run_for(Span::secs(1));

@@ -60,6 +60,11 @@ impl HarnessConfig {
     fn with_delays(self, network: Span, fsync: Span) -> HarnessConfig {
         HarnessConfig { network_delay: Dist::Fixed(network), fsync_time: Dist::Fixed(fsync), ..self }
     }
+    fn build_and_run(self, seed: u64, until: Time) -> Harness {
+        let mut harness = self.build(seed);
+        harness.run_until(until);
+        harness
+    }
     fn build(self, seed: u64) -> Harness {
         let mut spec = small_spec();
         spec.timings.network = self.network_delay;

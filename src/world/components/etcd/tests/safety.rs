@@ -24,7 +24,8 @@ proptest! {
         harness.assert_all_writes_completed(&script);
         for (_, notice) in &harness.notices {
             if let Notice::Etcd(EtcdNotice::StoredLate(RequestId(request))) = notice {
-                prop_assert!(matches!(harness.write_result(*request), Some((_, Err(_)))), "late without failure before");
+                let result = harness.write_result(*request);
+                prop_assert!(matches!(result, Some((_, Err(_)))), "late without failure before");
             }
         }
     }
@@ -48,8 +49,7 @@ fn the_raft_safety_check_detects_two_leaders_in_one_term() {
 
 #[test]
 fn the_raft_safety_check_detects_a_commit_that_no_quorum_has_on_disk() {
-    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
-    harness.run_until(at_ms(1_000));
+    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build_and_run(1, at_ms(1_000));
     harness.propose(harness.leader(), 1);
     let (leader, now) = (harness.leader().0 as usize, harness.fake.now);
     let log = harness.etcd.members[leader].log.clone();
@@ -114,8 +114,7 @@ fn the_raft_safety_check_detects_an_acknowledged_write_that_is_not_committed() {
 #[test]
 fn a_vote_is_persisted_across_a_crash() {
     for version in [ETCD_WITH_PRE_VOTE, ETCD_WITHOUT_PRE_VOTE] {
-        let mut harness = HarnessConfig::new(3, version).build(1);
-        harness.run_until(at_ms(2_000));
+        let mut harness = HarnessConfig::new(3, version).build_and_run(1, at_ms(2_000));
         let third = harness.leader();
         let [first, voter] = harness.other_members(third)[..] else { panic!("three members") };
         harness.send_signal(third, Signal::Kill);

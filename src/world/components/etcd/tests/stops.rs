@@ -56,8 +56,7 @@ fn a_terminating_leader_without_watches_transfers_leadership_after_its_last_requ
 
 #[test]
 fn a_terminating_member_exits_once_its_api_server_stops_watching() {
-    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(4);
-    harness.run_until(at_ms(1_000));
+    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build_and_run(4, at_ms(1_000));
     let leader = harness.leader();
     harness.send_signal(leader, Signal::Term);
     harness.run_for(Span::secs(2));
@@ -68,15 +67,14 @@ fn a_terminating_member_exits_once_its_api_server_stops_watching() {
     harness.run_for(Span::secs(1));
     assert!(!harness.etcd.is_running(leader));
     // Restart the former leader. Its old process's pending 7 s shutdown timer must not stop the new process.
-    lab.start_member(leader);
+    harness.start_member(leader);
     harness.run_for(Span::secs(10));
     assert!(harness.etcd.serves(leader));
 }
 
 #[test]
 fn stopping_two_of_three_members_loses_quorum_until_it_is_restored() {
-    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(11);
-    harness.run_until(at_ms(1_000));
+    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build_and_run(11, at_ms(1_000));
     let all: Vec<MasterId> = (0..3).map(MasterId).collect();
     let leader = harness.leader();
     let [one, two] = harness.other_members(leader)[..] else { panic!("three members") };
@@ -102,8 +100,7 @@ fn stopping_two_of_three_members_loses_quorum_until_it_is_restored() {
 
 #[test]
 fn stopping_one_of_two_members_loses_quorum() {
-    let mut harness = HarnessConfig::new(2, ETCD_WITH_PRE_VOTE).build(2);
-    harness.run_until(at_ms(1_000));
+    let mut harness = HarnessConfig::new(2, ETCD_WITH_PRE_VOTE).build_and_run(2, at_ms(1_000));
     let (leader, follower) = (harness.leader(), harness.follower());
     assert!(harness.etcd.serves(leader) && harness.etcd.serves(follower));
     harness.send_signal(follower, Signal::Kill);
@@ -140,8 +137,7 @@ fn a_single_member_cluster_has_a_leader_within_1_1_s_of_restarting() {
 #[test]
 fn a_restarted_member_catches_up_and_one_that_is_far_behind_needs_a_snapshot() {
     for (writes, within) in [(100, Span::millis(150)), (5_100, Span::millis(2_500))] {
-        let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(4);
-        harness.run_until(at_ms(1_000));
+        let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build_and_run(4, at_ms(1_000));
         let (leader, follower) = (harness.leader(), harness.follower());
         harness.send_signal(follower, Signal::Kill);
         for request in 0..writes {
@@ -162,8 +158,7 @@ fn a_restarted_member_catches_up_and_one_that_is_far_behind_needs_a_snapshot() {
 #[test]
 fn a_restart_of_all_members_keeps_every_stored_write() {
     for seed in 0..20 {
-        let mut harness = HarnessConfig::new(3, ETCD_WITHOUT_PRE_VOTE).build(seed);
-        harness.run_until(at_ms(1_000));
+        let mut harness = HarnessConfig::new(3, ETCD_WITHOUT_PRE_VOTE).build_and_run(seed, at_ms(1_000));
         (0..20).for_each(|request| harness.propose(MasterId(request % 3), request));
         harness.run_for(Span::millis(3 + seed % 5));
         (0..3).for_each(|member| harness.send_signal(MasterId(member), Signal::Kill));

@@ -21,8 +21,7 @@ fn format_event(since: Time, at: Time, event: &EtcdEvent) -> String {
 }
 
 fn election_transcript(version: Version, seed: u64) -> String {
-    let mut harness = HarnessConfig::new(3, version).build(seed);
-    harness.run_until(at_ms(5_000));
+    let mut harness = HarnessConfig::new(3, version).build_and_run(seed, at_ms(5_000));
     let (killed, leader) = (harness.fake.now, harness.leader());
     harness.trace = Some(Vec::new());
     harness.send_signal(leader, Signal::Kill);
@@ -43,8 +42,7 @@ fn an_election_with_pre_vote_matches_its_snapshot() {
 // leadership, and remove the old member.
 #[test]
 fn a_replacement_through_a_learner_matches_its_snapshot() {
-    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(0);
-    harness.run_until(at_ms(10_000));
+    let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build_and_run(0, at_ms(10_000));
     let (began, old) = (harness.fake.now, harness.leader());
     let heard = harness.trace_events.len();
     let new = harness.allocate_member_id();
