@@ -1,21 +1,22 @@
-//! Tests `rollproof compare`: variant grids, shared infrastructure, ranking and reports.
+//! Tests `rollproof compare`: which scenario variants it generates, which infrastructure defaults they share, how it
+//! ranks them, and its reports.
 
-use std::path::{Path, PathBuf};
-use std::sync::atomic::AtomicBool;
+use std::path::PathBuf;
 
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
+use rollproof::prove::ask;
 use rollproof::prove::compare::{Comparison, DifferenceKind, RiskOptions, Variant, compare_risks};
 use rollproof::prove::drawn::RunEnding;
 use rollproof::prove::ranking::{ComparedMetric, NoWinner};
-use rollproof::prove::{ExecOptions, NoJournal, ask};
 use rollproof::report::{compare_formats, compare_text, json};
 use rollproof::scenario::grid::{self, Grid, GridRequest};
 use rollproof::scenario::{self, Scenario, ScenarioError};
 use rollproof::sim::outcome::{UpgradeResult, Verdict};
 use serde_json::Value;
 
-use crate::common;
+use crate::common::{TestDir, assert_contains, exec_options, parse};
+use crate::harness::{collapse_whitespace, first_subdirectory};
 
 const BASE_SCENARIO_TOML: &str = r#"schema = 1
 cluster.version = { from = "1.33.4", to = "1.34.1" }
@@ -37,8 +38,7 @@ traffic.users = { from = "pool:clients", rps = 5 }
 const SEED_COUNT: u64 = 6;
 
 fn base_scenario(extra_toml: &str) -> Scenario {
-    scenario::parse("shop.toml", &format!("{BASE_SCENARIO_TOML}{extra_toml}"), &[], None)
-        .unwrap_or_else(|refused| panic!("{refused}"))
+    parse("shop.toml", &format!("{BASE_SCENARIO_TOML}{extra_toml}"), &[])
 }
 
 fn expand_grid(base: &Scenario, strategies: &[&str], vary: &[&str]) -> Result<(Grid, Vec<Scenario>), ScenarioError> {
@@ -63,9 +63,7 @@ fn run_comparison_with_risk(
     let (grid, plans) = expand_grid(&base, strategies, vary).unwrap_or_else(|refused| panic!("{refused}"));
     let variants: Vec<Variant> =
         grid.cells.iter().zip(plans).map(|(cell, plan)| Variant { name: cell.name.clone(), plan }).collect();
-    let (stop, journal) = (&AtomicBool::new(false), &mut NoJournal);
-    let mut work = ExecOptions { jobs: 1, progress: &|_, _, _| {}, stop, over: &|| false, journal };
-    compare_risks(&base, &variants, &grid, seeds, 0.95, risk, &mut work).expect("the comparison finishes")
+    compare_risks(&base, &variants, &grid, seeds, 0.95, risk, &mut exec_options(1)).expect("the comparison finishes")
 }
 
 fn variant_names(comparison: &Comparison) -> Vec<&str> {
@@ -74,7 +72,7 @@ fn variant_names(comparison: &Comparison) -> Vec<&str> {
 
 /// Renders the comparison's text report with all whitespace collapsed to single spaces.
 fn one_line_report(comparison: &Comparison) -> String {
-    compare_text::render(comparison, false).split_whitespace().collect::<Vec<_>>().join(" ")
+    collapse_whitespace(&compare_text::render(comparison, false))
 }
 
 fn grid_error(extra_toml: &str, strategies: &[&str], vary: &[&str]) -> String {
@@ -117,10 +115,8 @@ fn invalid_grids_are_refused_with_all_of_their_problems() {
     let tables = "[[variant]]\nname = 'a'\nstrategy = { name = 'eksctl', budget = 1 }\n\
                   [[variant]]\nname = 'b'\napp.web.replicsa = 2\n";
     let both = grid_error(tables, &[], &[]);
-    assert!(
-        both.contains("shop.toml:17:31") && both.contains("variant `a`: strategy `eksctl` has no setting"),
-        "{both}"
-    );
+    assert_contains(&both, "shop.toml:17:31");
+    assert_contains(&both, "variant `a`: strategy `eksctl` has no setting");
     assert!(both.contains("variant `b`: unknown key `replicsa`"), "{both}");
     assert!(grid_error(tables, &["kops", "kubeadm"], &[]).contains("variant `a` selects a strategy"));
     let twice = format!("{BASE_SCENARIO_TOML}[[variant]]\nname = 'a'\n[[variant]]\nname = 'a'\nstrategy = 'kosp'\n");
@@ -197,11 +193,15 @@ fn a_strategy_that_changes_no_version_does_not_beat_an_upgrade() {
 
 #[test]
 fn a_later_ranking_criterion_decides_if_an_earlier_one_is_not_significant() {
-    // After correcting for three pairwise tests, six failures in six seeds are not significant, but the difference in
-    // time at risk of dropping requests is.
-    let found = run_comparison("", &[], &["app.web.pre_stop=0s,10s,25s"], SEED_COUNT);
-    assert!(found.rows[2].refuted == SEED_COUNT && found.pairs[1].p > 0.05, "{}", one_line_report(&found));
-    assert_eq!(found.winner.as_deref(), Some("app.web.pre_stop=10s"), "{}", one_line_report(&found));
+    // With a preStop sleep of 0 s, all six seeds fail, but that is not significant after correcting for three pairwise
+    // tests. The difference in how long requests can be lost is significant, and decides.
+    let comparison = run_comparison("", &[], &["app.web.pre_stop=0s,10s,25s"], SEED_COUNT);
+    assert!(
+        comparison.rows[2].refuted == SEED_COUNT && comparison.pairs[1].p > 0.05,
+        "{}",
+        one_line_report(&comparison)
+    );
+    assert_eq!(comparison.winner.as_deref(), Some("app.web.pre_stop=10s"), "{}", one_line_report(&comparison));
 }
 
 #[test]
@@ -214,7 +214,8 @@ fn maintenance_windows_and_cost_follow_from_the_objective_and_the_node_price() {
     assert_eq!(found.no_winner, Some(NoWinner::ObjectivesNotMet), "both take longer than ten minutes");
 }
 
-/// The keys of a random `[[variant]]`. Some lose requests, and some are blocked by their PodDisruptionBudget.
+/// Generates the TOML settings of one `[[variant]]` table for `rollproof compare`. Some variants lose requests, and
+/// some are blocked by their PodDisruptionBudget.
 fn any_variant() -> impl Strategy<Value = String> {
     let strategies = vec!["eks-managed", "eksctl", "karpenter-drift", "gke-surge", "blue-green-manual", "kubeadm"];
     let parts = (prop::sample::select(strategies), prop::sample::select(vec!["0s", "10s", "10s"]), 0..3, 3..5);
@@ -257,7 +258,7 @@ fn reordering_variants_changes_no_figure() {
     for_all(8, orders, |(variants, order)| {
         let figures = |found: Comparison| {
             let mut result: Value = serde_json::from_str(&json::render(&found)).expect("it is JSON");
-            // These JSON fields echo the input, so they depend on the order of the variants.
+            // Ignore the JSON fields that repeat the input, because they list the compared scenarios in input order.
             (result["factors"], result["scenario"]) = (Value::Null, Value::Null);
             result
         };
@@ -285,8 +286,8 @@ fn an_unfinished_upgrade_never_outranks_a_finished_one_that_meets_the_objectives
 fn each_compared_variant_matches_separate_runs_of_its_scenario() {
     for_all(8, prop::collection::vec(any_variant(), 2), |variants| {
         for row in compare_variants(variants.iter().enumerate(), 3).rows {
-            let plan = scenario::parse("row.toml", &row.document, &[], None).expect("a row's scenario is valid");
-            let runs = [1, 2, 3].map(|seed| plan.run(seed).expect("it runs"));
+            let scenario = parse("row.toml", &row.document, &[]);
+            let runs = [1, 2, 3].map(|seed| scenario.run(seed).expect("it runs"));
             let median = |of: fn(&rollproof::sim::Outcome) -> f64| {
                 let mut values = runs.each_ref().map(of);
                 values.sort_by(f64::total_cmp);
@@ -316,27 +317,20 @@ fn variant_names_are_escaped_in_every_report() {
     assert!([html, markdown, csv, one_line_report(&found)].iter().all(|text| !text.contains('\u{1b}')));
 }
 
-/// Runs the command in `working_dir` and returns the directory of its result.
-fn run_and_find_result_dir(working_dir: &Path, command_line: &str, output_dir: &str) -> PathBuf {
-    let command_line = command_line.split(' ').chain(["--out", output_dir]);
-    let ran = common::rollproof().args(command_line).current_dir(working_dir).output().expect("it starts");
-    assert_eq!(ran.status.code(), Some(0), "{}", String::from_utf8_lossy(&ran.stderr));
-    let mut results =
-        std::fs::read_dir(working_dir.join(output_dir).join("shop")).expect("it wrote a result").flatten();
-    results.next().expect("it wrote a result").path()
+fn run_and_find_result_dir(working_dir: &TestDir, command_line: &str, output_dir: &str) -> PathBuf {
+    working_dir.run(&format!("{command_line} --out {output_dir}")).assert_code(0);
+    first_subdirectory(&working_dir.join(output_dir).join("shop"))
 }
 
 #[test]
 fn shards_and_threads_give_the_same_reports() {
-    let home = tempfile::tempdir().unwrap();
-    let home = home.path();
-    std::fs::write(home.join("shop.toml"), BASE_SCENARIO_TOML).unwrap();
-    // Only the compared `karpenter-drift` has a `budget` setting; the scenario file's strategy has none.
-    let words = "compare shop.toml --set strategy.budget=50% --strategies eks-managed,karpenter-drift \
+    let home = &TestDir::with_files(&[("shop.toml", BASE_SCENARIO_TOML)]);
+    // `--set strategy.budget` must be accepted although only one compared strategy, `karpenter-drift`, has that key.
+    let command_line = "compare shop.toml --set strategy.budget=50% --strategies eks-managed,karpenter-drift \
                  --vary app.*.pre_stop=0s,10s --seeds 3 --write html,markdown,csv-seeds";
-    let whole = run_and_find_result_dir(home, &format!("{words} --jobs 1"), "whole");
+    let whole = run_and_find_result_dir(home, &format!("{command_line} --jobs 1"), "whole");
     for shard in ["1/2", "2/2"] {
-        run_and_find_result_dir(home, &format!("{words} --jobs 3 --shard {shard}"), "shards");
+        run_and_find_result_dir(home, &format!("{command_line} --jobs 3 --shard {shard}"), "shards");
     }
     let merged = run_and_find_result_dir(home, "merge shards --jobs 2", "merged");
     for file in ["result.json", "report.txt", "report.html", "summary.md", "seeds.csv", "heat-map.svg"] {
@@ -367,7 +361,7 @@ fn with_one_fault_a_slower_variant_without_flaws_wins() {
         one_line_report(&found)
     );
 
-    // No requested fault has a target, so nothing is known about the risk.
+    // The scenario has no webhook, so this fault cannot be injected, and no failure under faults is measured.
     risk.proof.kinds = ask::kinds(&["webhook-backend-down".to_owned()]).unwrap();
     assert_eq!(
         run_comparison_with_risk("", &["kops"], &vary, SEED_COUNT, Some(&risk)).no_winner,

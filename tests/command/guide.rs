@@ -12,6 +12,8 @@ use std::process::Command;
 use rayon::prelude::*;
 use rollproof::guide::{PAGES, find};
 
+use crate::common::{TestDir, repository_root};
+
 const README_TEXT: &str = include_str!("../../README.md");
 
 /// The `plans/upgrade.toml` scenario that the manual's examples refer to. It has no workers, so a proof is fast.
@@ -32,7 +34,6 @@ struct CodeBlock<'a> {
     lines: Vec<&'a str>,
 }
 
-/// Splits Markdown into its code blocks and the lines outside them.
 fn split_markdown(text: &str) -> (Vec<CodeBlock<'_>>, Vec<&str>) {
     let (mut blocks, mut prose) = (Vec::new(), Vec::new());
     let mut lines = text.lines();
@@ -47,7 +48,6 @@ fn split_markdown(text: &str) -> (Vec<CodeBlock<'_>>, Vec<&str>) {
     (blocks, prose)
 }
 
-/// The name and text of the README and of each page of the manual.
 fn readme_and_manual_pages() -> impl Iterator<Item = (&'static str, &'static str)> {
     std::iter::once(("README", README_TEXT)).chain(PAGES.iter().map(|page| (page.name, page.text)))
 }
@@ -56,49 +56,39 @@ fn manual_page_text(name: &str) -> &'static str {
     find(name).expect("the page exists").text
 }
 
-fn repository_root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-}
-
 /// A temporary directory outside the checkout, with the files that the manual expects its reader to have.
-struct ExampleDir(tempfile::TempDir);
+struct ExampleDir(TestDir);
 
 impl ExampleDir {
     fn new() -> ExampleDir {
-        let workspace = ExampleDir(tempfile::tempdir().expect("a temporary directory"));
+        let workspace = ExampleDir(TestDir::new());
         let (blocks, _) = split_markdown(manual_page_text("import"));
         let manifest = blocks.iter().find(|block| block.language == "yaml").expect("the page has a manifest");
         let manifest = manifest.lines.join("\n") + "\n";
-        workspace.write("manifests/web.yaml", &manifest);
-        workspace.write("plans/upgrade.toml", EXAMPLE_UPGRADE_SCENARIO_TOML);
+        workspace.0.write("manifests/web.yaml", &manifest);
+        workspace.0.write("plans/upgrade.toml", EXAMPLE_UPGRADE_SCENARIO_TOML);
         for name in ["web", "cart", "search"].map(|name| format!("scenarios/shop/{name}.yaml")) {
             workspace
-                .write(&name, &fs::read_to_string(repository_root().join(&name)).expect("the example is readable"));
+                .0
+                .write(&name, fs::read_to_string(repository_root().join(&name)).expect("the example is readable"));
         }
         // The kubectl stub comes first on PATH, so no example can reach a real cluster.
-        let kubectl = workspace.write("bin/kubectl", KUBECTL_STUB_SCRIPT);
+        let kubectl = workspace.0.write("bin/kubectl", KUBECTL_STUB_SCRIPT);
         fs::set_permissions(kubectl, fs::Permissions::from_mode(0o755)).expect("the stub is executable");
-        symlink(env!("CARGO_BIN_EXE_rollproof"), workspace.0.path().join("bin/rollproof")).expect("a symbolic link");
+        symlink(env!("CARGO_BIN_EXE_rollproof"), workspace.0.join("bin/rollproof")).expect("a symbolic link");
         workspace
-    }
-
-    fn write(&self, name: &str, text: &str) -> PathBuf {
-        let path = self.0.path().join(name);
-        fs::create_dir_all(path.parent().expect("a parent directory")).expect("the directory is created");
-        fs::write(&path, text).expect("the file is written");
-        path
     }
 
     /// Runs a shell command. Returns its stdout, or an error if it does not exit with `expected`.
     fn run(&self, line: &str, expected: i32) -> Result<String, String> {
-        let path = format!("{}:{}", self.0.path().join("bin").display(), std::env::var("PATH").unwrap_or_default());
+        let path = format!("{}:{}", self.0.join("bin").display(), std::env::var("PATH").unwrap_or_default());
         let output = Command::new("bash")
             .args(["-o", "pipefail", "-c", line])
             .current_dir(self.0.path())
             .env_clear()
             .env("PATH", path)
-            .env("KUBECONFIG", self.0.path().join("kubeconfig"))
-            // Slurm and Kubernetes set these for the sharding recipes.
+            .env("KUBECONFIG", self.0.join("kubeconfig"))
+            // The manual's examples for splitting a proof across jobs read the job index that Slurm or Kubernetes sets.
             .envs([("SLURM_ARRAY_TASK_ID", "1"), ("JOB_COMPLETION_INDEX", "1")])
             .output()
             .expect("bash runs");
@@ -123,10 +113,11 @@ impl ExampleDir {
         Ok(stdout)
     }
 
-    /// Runs the `rollproof prove` command of a CI or cluster recipe, and checks that it writes the requested reports.
+    /// Runs a `rollproof prove` command from one of the manual's CI or Kubernetes Job examples, and checks that it
+    /// writes the requested report files.
     fn run_ci_prove_command(&self, arguments: &str) -> Result<(), String> {
         let command = format!("rollproof prove {arguments}");
-        if arguments.contains("--baseline") && !self.0.path().join("plans/baseline.json").exists() {
+        if arguments.contains("--baseline") && !self.0.join("plans/baseline.json").exists() {
             self.run(&format!("{command} --update-baseline"), 0)?;
         }
         self.run(&format!("rm -rf proofs && {command}"), 0)?;
@@ -160,7 +151,7 @@ fn run_examples(text: &str) -> Result<(), String> {
                 let name = block.lines.first().and_then(|line| line.strip_prefix("# "));
                 if let Some(name) = name.filter(|name| [".yaml", ".toml", ".sh"].iter().any(|end| name.ends_with(end)))
                 {
-                    workspace.write(name, &(block.lines.join("\n") + "\n"));
+                    workspace.0.write(name, &(block.lines.join("\n") + "\n"));
                 }
                 prove_arguments(&block)
                     .into_iter()
@@ -198,7 +189,7 @@ fn a_wrong_example_in_the_manual_is_reported() {
     }
 }
 
-/// Commands inside sentences often omit their arguments, so most are only parsed, by appending `--help`.
+/// The manual's prose quotes commands without arguments, so most are only checked for syntax, with `--help`.
 #[test]
 fn commands_in_sentences_are_valid() {
     let workspace = ExampleDir::new();
@@ -215,7 +206,6 @@ fn commands_in_sentences_are_valid() {
     assert_no_failures(&failures);
 }
 
-/// The Markdown files in `docs/`.
 fn manual_files() -> Vec<PathBuf> {
     let entries = fs::read_dir(repository_root().join("docs")).expect("docs is readable");
     let paths = entries.map(|entry| entry.expect("the entry is readable").path());
@@ -261,7 +251,7 @@ fn every_page_is_linked_from_the_readme_and_served_by_the_guide() {
     for file in manual_files() {
         let name = format!("docs/{}", file.file_name().expect("a file name").to_string_lossy());
         assert!(README_TEXT.contains(&format!("]({name})")), "the README does not link to {name}");
-        // `rollproof guide` omits the scenario reference, whose tables are too wide for a terminal.
+        // `rollproof guide` has every page of the manual except the scenario reference, which is too wide for it.
         assert!(
             name == reference::REFERENCE_PAGE_PATH || find(&name).is_some(),
             "src/guide/mod.rs does not list {name}"

@@ -2,13 +2,12 @@
 
 #![expect(clippy::unwrap_used, reason = "a panic in a helper fails the test that called it")]
 
-use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
 
 use serde_json::Value;
 
-use crate::common;
+use crate::common::TestDir;
+use crate::harness::{CommandOutput, first_subdirectory, output_with_stdin};
 
 const SCENARIO_TOML: &str = r#"schema = 1
 [cluster]
@@ -25,7 +24,6 @@ rps = 10
 name = "kubeadm"
 "#;
 
-/// A Deployment without a preStop hook, and its Service.
 const MANIFESTS_WITHOUT_PRESTOP: &str = "
 apiVersion: apps/v1
 kind: Deployment
@@ -45,24 +43,15 @@ metadata: {name: web}
 spec: {selector: {app: web}, ports: [{port: 80}]}
 ";
 
-/// Options that keep a proof to a few runs.
+/// A `rollproof prove` command line that needs only a few simulation runs.
 const SHORT_PROOF_COMMAND: &str = "prove plan.toml --faults 0 --bound 0.5 --seeds 8";
 
-struct CommandOutput {
-    code: Option<i32>,
-    stdout: String,
-    stderr: String,
-}
-
 /// A working directory that contains `plan.toml` and `web.yaml`.
-struct WorkingDir(tempfile::TempDir);
+struct WorkingDir(TestDir);
 
 impl WorkingDir {
     fn new() -> WorkingDir {
-        let dir = tempfile::tempdir().unwrap();
-        std::fs::write(dir.path().join("plan.toml"), SCENARIO_TOML).unwrap();
-        std::fs::write(dir.path().join("web.yaml"), MANIFESTS_WITHOUT_PRESTOP).unwrap();
-        WorkingDir(dir)
+        WorkingDir(TestDir::with_files(&[("plan.toml", SCENARIO_TOML), ("web.yaml", MANIFESTS_WITHOUT_PRESTOP)]))
     }
 
     fn run(&self, line: &str, variables: &[(&str, &str)]) -> CommandOutput {
@@ -71,14 +60,8 @@ impl WorkingDir {
 
     /// `variables` are named without the `ROLLPROOF_` prefix.
     fn run_with_stdin(&self, line: &str, variables: &[(&str, &str)], stdin: &str) -> CommandOutput {
-        let mut command = common::rollproof();
-        command.args(line.split_whitespace()).current_dir(self.0.path());
-        command.envs(variables.iter().map(|(name, value)| (format!("ROLLPROOF_{name}"), value)));
-        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-        child.stdin.take().unwrap().write_all(stdin.as_bytes()).unwrap();
-        let output = child.wait_with_output().unwrap();
-        let text = |bytes| String::from_utf8(bytes).unwrap();
-        CommandOutput { code: output.status.code(), stdout: text(output.stdout), stderr: text(output.stderr) }
+        let variables = variables.iter().map(|(name, value)| (format!("ROLLPROOF_{name}"), value));
+        output_with_stdin(self.0.command(line).envs(variables), stdin)
     }
 
     /// The stdout of a command that must succeed or reach a verdict.
@@ -88,23 +71,20 @@ impl WorkingDir {
         finished.stdout
     }
 
-    /// The contents of the first file of this name under a subdirectory.
     fn read_first_file_named(&self, dir: &str, name: &str) -> Option<String> {
         fn find_path_named(path: &Path, name: &str) -> Option<PathBuf> {
             let mut entries = std::fs::read_dir(path).ok()?.map(|entry| entry.unwrap().path());
             entries.find_map(|path| if path.ends_with(name) { Some(path) } else { find_path_named(&path, name) })
         }
-        find_path_named(&self.0.path().join(dir), name).map(|path| std::fs::read_to_string(path).unwrap())
+        find_path_named(&self.0.join(dir), name).map(|path| std::fs::read_to_string(path).unwrap())
     }
 }
 
-/// The lines of a help section, up to the next heading.
 fn help_section_lines<'h>(help: &'h str, heading: &str) -> Vec<&'h str> {
     let lines = help.lines().skip_while(|line| *line != heading).skip(1);
     lines.take_while(|line| line.is_empty() || line.starts_with(' ')).collect()
 }
 
-/// `command` and all commands below it, as listed in the help.
 fn command_and_subcommands(workspace: &WorkingDir, command: &str) -> Vec<String> {
     let help = workspace.stdout(&format!("{command} -h"), &[]);
     let rows = help_section_lines(&help, "Commands:").into_iter().filter(|line| !line.starts_with("   "));
@@ -316,8 +296,7 @@ fn shards_record_the_environment_and_merge_ignores_it() {
 fn advise_patches_manifests_read_from_stdin() {
     let workspace = WorkingDir::new();
     workspace.stdout("advise web.yaml --seeds 2 --patch from-file", &[]);
-    let piped = workspace.run_with_stdin("advise - --seeds 2 --patch from-stdin", &[], MANIFESTS_WITHOUT_PRESTOP);
-    assert_eq!(piped.code, Some(0), "{}", piped.stderr);
+    workspace.run_with_stdin("advise - --seeds 2 --patch from-stdin", &[], MANIFESTS_WITHOUT_PRESTOP).assert_code(0);
     let patch = workspace.read_first_file_named("from-stdin", "deployment-web.yaml").unwrap();
     assert!(patch.contains("preStop"), "{patch}");
     assert_eq!(Some(patch), workspace.read_first_file_named("from-file", "deployment-web.yaml"));
@@ -327,9 +306,9 @@ fn advise_patches_manifests_read_from_stdin() {
 
 #[test]
 fn clap_definitions_are_consistent() {
-    // Generating completions calls `clap::Command::build` on every subcommand, as `Command::debug_assert` does.
-    let finished = WorkingDir::new().run("completions bash", &[]);
-    assert_eq!(finished.code, Some(0), "{}", finished.stderr);
+    // Generating shell completions builds every clap subcommand, which runs the same checks as
+    // `clap::Command::debug_assert`.
+    WorkingDir::new().run("completions bash", &[]).assert_code(0);
 }
 
 #[test]
@@ -392,7 +371,7 @@ fn every_run_option_has_an_env_var_in_each_command_that_shares_it() {
 
 #[test]
 fn every_alias_resolves_to_its_own_existing_name() {
-    // The table is private, so its rows are read from the source: `(Show, "NAME", &["ALIAS", ...]),`.
+    // Parse the CLI's private `ALIASES` table from its source file. A row is `(Show, "NAME", &["ALIAS", ...]),`.
     let (_, table) = include_str!("../../src/cli/aliases.rs").split_once("ALIASES: &[").unwrap();
     let rows: Vec<&str> = table.lines().skip(1).take_while(|line| *line != "];").collect();
     assert!(rows.len() > 30, "{rows:?}");
@@ -400,12 +379,16 @@ fn every_alias_resolves_to_its_own_existing_name() {
     for row in rows {
         let command = row.trim().strip_prefix('(').unwrap().split_once(", ").unwrap().0.to_lowercase();
         let names: Vec<&str> = row.split('"').skip(1).step_by(2).collect();
-        let real = dir.run(&format!("{command} {}", names[0]), &[]);
-        // A note on stderr would mean that the name is not exactly an existing one.
-        assert_eq!((real.code, real.stderr.as_str()), (Some(0), ""), "{row}");
+        let by_name = dir.run(&format!("{command} {}", names[0]), &[]);
+        // Resolving an alias prints a note on stderr, so empty stderr shows that this name is not itself an alias.
+        assert_eq!((by_name.code, by_name.stderr.as_str()), (Some(0), ""), "{row}");
         for alias in &names[1..] {
             let aliased = dir.run(&format!("{command} {alias}"), &[]);
-            assert!(aliased.code == Some(0) && aliased.stdout == real.stdout, "{command} {alias}: {}", aliased.stderr);
+            assert!(
+                aliased.code == Some(0) && aliased.stdout == by_name.stdout,
+                "{command} {alias}: {}",
+                aliased.stderr
+            );
         }
     }
 }
@@ -414,13 +397,12 @@ fn every_alias_resolves_to_its_own_existing_name() {
 fn run_writes_its_result_files_reproducibly() {
     let dir = WorkingDir::new();
     let run = || dir.run("run plan.toml --seed 7 --out o --set name='plan' --set limits.horizon='2m'", &[]);
-    let finished = run();
-    assert_eq!(finished.code, Some(3), "{}{}", finished.stdout, finished.stderr);
-    let folder = std::fs::read_dir(dir.0.path().join("o/plan")).unwrap().next().unwrap().unwrap().path();
+    run().assert_code(3);
+    let folder = first_subdirectory(&dir.0.join("o/plan"));
     let read = |name: &str| std::fs::read(folder.join(name)).unwrap();
     let files = ["result.json", "report.txt", "timeline.svg", "timeline.png", "scenario.toml"];
     let first = files.map(read);
-    assert_eq!(run().code, Some(3));
+    run().assert_code(3);
     assert!(first == files.map(read));
     let back: Value = serde_json::from_slice(&first[0]).unwrap();
     assert_eq!((&back["seed"], &back["verdict"]), (&7.into(), &"undecided".into()));

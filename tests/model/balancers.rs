@@ -1,37 +1,29 @@
 //! Request loss behind a LoadBalancer Service when a node has no pod, is removed or stops responding.
 
-use rollproof::scenario;
+use rollproof::scenario::Scenario;
 use rollproof::sim::Outcome;
 
-use crate::common::{assert_conserved, run};
+use crate::common::{parse, run};
 
-/// Runs two pods on four nodes behind a load balancer. `extra_toml` is further TOML, such as a fault.
-fn run_behind_balancer(balancer: &str, extra_toml: &str, seed: u64) -> Outcome {
+/// A scenario with four workers and a workload `web` behind a load balancer. The arguments are TOML: the top-level
+/// settings, the load balancer's keys and the workload's keys.
+fn balancer_scenario(name: &str, settings: &str, balancer: &str, web: &str) -> Scenario {
     let text = format!(
-        r#"
-schema = 1
-cluster.version = {{ from = "1.33.4", to = "1.33.4" }}
-strategy = {{ name = "none" }}
-limits = {{ horizon = "15m" }}
-
-[[node_pool]]
-name = "workers"
-count = 4
-
-[app.web]
-replicas = 2
-readiness = {{ period = "5s" }}
-service = "LoadBalancer"
-load_balancer = {{ {balancer} }}
-traffic.users = {{ from = "outside", rps = 50 }}
-
-{extra_toml}
-"#
+        "schema = 1\n{settings}\n[[node_pool]]\nname = 'workers'\ncount = 4\n\
+         [app.web]\nservice = 'LoadBalancer'\nload_balancer = {{ {balancer} }}\n{web}\n"
     );
-    let plan = scenario::parse("balancers", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
-    let outcome = run(&plan, seed);
-    assert_conserved(&outcome);
-    outcome
+    parse(name, &text, &[])
+}
+
+/// Simulates two pods on four nodes behind a load balancer. `extra_toml`, such as a fault, is appended to the scenario.
+fn run_behind_balancer(balancer: &str, extra_toml: &str, seed: u64) -> Outcome {
+    let settings = r#"cluster.version = { from = "1.33.4", to = "1.33.4" }
+strategy = { name = "none" }
+limits = { horizon = "15m" }"#;
+    let web = r#"replicas = 2
+readiness = { period = "5s" }
+traffic.users = { from = "outside", rps = 50 }"#;
+    run(&balancer_scenario("balancers", settings, balancer, &format!("{web}\n{extra_toml}")), seed)
 }
 
 #[test]
@@ -58,7 +50,8 @@ at = "5m"
 lasting = "never"
 "#;
 
-// AWS Classic Load Balancers user guide, BackendConnectionErrors: "the load balancer retries the connection".
+// A Classic ELB retries a failed connection on another node. Source: AWS Classic Load Balancers user guide,
+// BackendConnectionErrors.
 #[test]
 fn retrying_load_balancer_hides_a_dead_node_from_new_connections() {
     for seed in 1..=3 {
@@ -73,10 +66,10 @@ fn retrying_load_balancer_hides_a_dead_node_from_new_connections() {
 fn nlb_loses_a_dead_nodes_share_until_health_checks_fail() {
     for seed in 1..=3 {
         let outcome = run_behind_balancer("preset = \"nlb\"", POWER_OFF_SPARE_NODE, seed);
-        // Detecting the dead node takes three health checks 30 s apart, a 10 s timeout for the last, and 30 to 40 s
-        // until the result takes effect.
+        // The NLB sends requests to the dead node for 100 to 140 s: three health checks 30 s apart, a 10 s timeout for
+        // the last, and 30 to 40 s until the result takes effect.
         assert!((100.0..=140.0).contains(&outcome.requests.exposed_s), "{:?}", outcome.requests);
-        // One of six nodes gets a sixth of the 50 requests per second.
+        // Until it is detected, the dead node, one of six targets, loses a sixth of the 50 requests per second.
         assert!((700..=1_350).contains(&outcome.requests.lost), "{:?}", outcome.requests);
     }
 }
@@ -93,28 +86,12 @@ fn client_times_out_before_a_slow_load_balancer_retry() {
 /// The streams lost when a node is cordoned on Kubernetes 1.18, which removes it from the load balancer. A PDB prevents
 /// all evictions.
 fn streams_lost_on_cordon(balancer: &str) -> u64 {
-    let text = format!(
-        r#"
-schema = 1
-cluster.version = {{ from = "1.18.4", to = "1.18.4" }}
-strategy = {{ name = "kubectl-drain", start = "2m", nodes = "workers-1", drain_timeout = "10m" }}
-
-[[node_pool]]
-name = "workers"
-count = 4
-
-[app.web]
-replicas = 2
-pdb = {{ max_unavailable = 0 }}
-service = "LoadBalancer"
-load_balancer = {{ {balancer} }}
-traffic.users = {{ from = "outside", connections = "stream", streams = 400 }}
-"#
-    );
-    let plan = scenario::parse("cordoned", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
-    let outcome = run(&plan, 1);
-    assert_conserved(&outcome);
-    outcome.requests.lost
+    let settings = r#"cluster.version = { from = "1.18.4", to = "1.18.4" }
+strategy = { name = "kubectl-drain", start = "2m", nodes = "workers-1", drain_timeout = "10m" }"#;
+    let web = r#"replicas = 2
+pdb = { max_unavailable = 0 }
+traffic.users = { from = "outside", connections = "stream", streams = 400 }"#;
+    run(&balancer_scenario("cordoned", settings, balancer, web), 1).requests.lost
 }
 
 // Sources: kubernetes legacy-cloud-providers/aws/aws.go: no connection draining unless annotated;
@@ -131,42 +108,26 @@ fn deregistering_a_node_cuts_streams_on_aws_and_gcp_but_not_azure() {
 
 /// The longest outage, in seconds, during a rolling restart of a single pod.
 fn rolling_restart_outage_secs(balancer: &str) -> f64 {
-    let text = format!(
-        r#"
-schema = 1
-cluster.version = {{ from = "1.33.4", to = "1.33.4" }}
-strategy = {{ name = "none" }}
-limits = {{ horizon = "40m" }}
-
-[[node_pool]]
-name = "workers"
-count = 4
-
-[app.web]
-replicas = 1
-readiness = {{ period = "5s" }}
+    let settings = r#"cluster.version = { from = "1.33.4", to = "1.33.4" }
+strategy = { name = "none" }
+limits = { horizon = "40m" }"#;
+    let web = r#"replicas = 1
+readiness = { period = "5s" }
 on_sigterm = "drain"
 pre_stop = "25s"
 grace = "1m"
 restart_at = "2m"
-service = "LoadBalancer"
-load_balancer = {{ {balancer} }}
-traffic.users = {{ from = "outside", rps = 50 }}
-"#
-    );
-    let plan = scenario::parse("restarted", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
-    let outcome = run(&plan, 1);
-    assert_conserved(&outcome);
-    outcome.requests.longest_outage_s
+traffic.users = { from = "outside", rps = 50 }"#;
+    run(&balancer_scenario("restarted", settings, balancer, web), 1).requests.longest_outage_s
 }
 
 // Source: aws-load-balancer-controller docs/deploy/pod_readiness_gate.md: without the gate, a rollout outruns the load
 // balancer.
 #[test]
 fn a_readiness_gate_keeps_old_pods_until_the_new_ones_are_healthy_targets() {
-    // Registering the new target takes longer than the old pod's preStop hook.
-    let slow = "preset = \"google-http\", registration = \"40s\"";
-    let without = rolling_restart_outage_secs(&format!("{slow}, readiness_gate = false"));
+    // Registering a new pod with this load balancer takes 40 s, longer than the old pod's preStop hook of 25 s.
+    let slow_registration = "preset = \"google-http\", registration = \"40s\"";
+    let without = rolling_restart_outage_secs(&format!("{slow_registration}, readiness_gate = false"));
     assert!(without > 5.0, "the old target goes before the new one takes connections: {without}");
-    assert_eq!(rolling_restart_outage_secs(slow), 0.0);
+    assert_eq!(rolling_restart_outage_secs(slow_registration), 0.0);
 }

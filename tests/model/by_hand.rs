@@ -1,17 +1,15 @@
 //! Tests manual drains and in-place component restarts, using the `measured/` scenarios that model a real test cluster.
 
 use rollproof::base::Time;
-use rollproof::observe::trace::{Record, Trace};
 use rollproof::sim::outcome::{Outcome, UpgradeResult, Verdict};
 use rollproof::world::fact::Fact;
 use rollproof::world::store::NodeReady;
 
-use crate::common::{assert_conserved, finished, load, run};
+use crate::common::{event_times, load, run, run_traced, trace_of};
 
-/// The seeds on which each test's assertions are checked.
 const SEED_RANGE: std::ops::RangeInclusive<u64> = 1..=20;
 
-/// When the action of every measured experiment starts, in seconds.
+/// When the drain or restart begins in each scenario under `scenarios/measured`, in seconds.
 const ACTION_START_S: f64 = 60.0;
 
 /// The start time and duration of each step in this phase, in seconds.
@@ -20,17 +18,7 @@ fn phase_times(outcome: &Outcome, phase: &str) -> Vec<(f64, f64)> {
     steps.map(|step| (step.start_s, step.end_s.expect("it ended") - step.start_s)).collect()
 }
 
-/// The times of the matching trace events, in seconds.
-fn event_times(trace: &Trace, matches_event: impl Fn(&Fact) -> bool) -> Vec<f64> {
-    trace
-        .records
-        .iter()
-        .filter(|record| matches_event(&record.fact))
-        .map(|record: &Record| record.at.secs_f64())
-        .collect()
-}
-
-/// The first line of tool output, which summarizes the first drain.
+/// Returns the first message that the simulated upgrade tool printed, which summarizes its first drain.
 fn first_tool_output(outcome: &Outcome) -> &str {
     &outcome.upgrade.remarks.first().expect("each drain is remarked on").text
 }
@@ -40,19 +28,18 @@ fn draining_two_pods_with_min_available_5_of_6_retries_one_eviction() {
     let scenario = load("measured/drainone", &[]);
     for seed in SEED_RANGE {
         let outcome = run(&scenario, seed);
-        assert_conserved(&outcome);
         assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "seed {seed}");
         assert!(
             first_tool_output(&outcome).ends_with("(pods: 2, retries of blocked evictions: 1)"),
             "{}",
             first_tool_output(&outcome)
         );
-        let (start, lasted) = phase_times(&outcome, "draining")[0];
+        let (start, drain_secs) = phase_times(&outcome, "draining")[0];
         assert!((start - ACTION_START_S).abs() < 0.1, "seed {seed}: {start}");
-        // The second eviction comes 5 s after the first. Its pod object is deleted in one of the kubelet's status
-        // batches, 10 s apart, or, if the 1.20.2 kubelet lost a race, after the next container garbage collection, up
-        // to a minute later.
-        assert!((6.0..77.5).contains(&lasted), "seed {seed}: {lasted}");
+        // The drain takes at least 6 s, because the second eviction comes 5 s after the first. The kubelet deletes that
+        // Pod object in one of its status batches, 10 s apart, or, if the 1.20.2 kubelet lost a race, after the next
+        // container garbage collection, up to a minute later.
+        assert!((6.0..77.5).contains(&drain_secs), "seed {seed}: {drain_secs}");
         assert_eq!((outcome.pods.min_ready["web"], outcome.pdb_violations), (5, 0), "seed {seed}");
     }
 }
@@ -77,14 +64,13 @@ fn draining_a_single_replica_is_an_outage_until_its_replacement_is_ready() {
 
 #[test]
 fn a_node_that_was_drained_stays_cordoned_and_nothing_is_upgraded() {
-    let done = finished(&load("measured/drainone", &["strategy.nodes=\"workers-2, workers-1\""]), 1, true);
-    let trace = done.trace.expect("it was asked for");
+    let (outcome, trace) = run_traced(&load("measured/drainone", &["strategy.nodes=\"workers-2, workers-1\""]), 1);
     let cordoned = event_times(&trace, |fact| matches!(fact, Fact::NodeCordoned { unschedulable: true, .. }));
     assert_eq!(cordoned.len(), 2, "both before the first drain");
     let first = event_times(&trace, |fact| matches!(fact, Fact::Evicted { .. }))[0];
     assert!(cordoned.iter().all(|at| *at < first), "{cordoned:?} {first}");
     assert_eq!(event_times(&trace, |fact| matches!(fact, Fact::NodeCordoned { unschedulable: false, .. })).len(), 0);
-    assert_eq!(phase_times(&done.outcome, "draining").len(), 2);
+    assert_eq!(phase_times(&outcome, "draining").len(), 2);
 }
 
 #[test]
@@ -92,18 +78,17 @@ fn rolling_control_plane_restart_loses_no_workload_requests() {
     let scenario = load("measured/masters", &["objective.max_lost=0", "objective.max_exposed=\"0s\""]);
     for seed in SEED_RANGE {
         let outcome = run(&scenario, seed);
-        assert_conserved(&outcome);
         assert_eq!(outcome.verdict, Verdict::Holds, "seed {seed}: {:?}", outcome.reasons);
         assert_eq!((outcome.requests.lost, outcome.requests.exposed_s), (0, 0.0), "seed {seed}");
-        let downs: Vec<f64> =
+        let restart_times: Vec<f64> =
             phase_times(&outcome, "transition").iter().map(|(start, _)| start - ACTION_START_S).collect();
-        // Each node adds five commands of 15 to 40 ms to its waits: the first stop and four starts. The other stops
-        // overlap with a wait.
-        for (down, waits) in downs.iter().zip([0.0, 22.0, 44.0]) {
+        // Restarting a control-plane node takes 22 s of waits plus five commands of 15 to 40 ms (one stop and four
+        // starts; the other stops overlap with a wait). Each node starts after the previous one.
+        for (down, waits) in restart_times.iter().zip([0.0, 22.0, 44.0]) {
             let commands = waits / 22.0 * 5.0;
-            assert!((commands * 0.015..=commands * 0.04).contains(&(down - waits)), "seed {seed}: {downs:?}");
+            assert!((commands * 0.015..=commands * 0.04).contains(&(down - waits)), "seed {seed}: {restart_times:?}");
         }
-        assert_eq!(downs.len(), 3);
+        assert_eq!(restart_times.len(), 3);
         assert!(outcome.etcd.is_some_and(|etcd| etcd.min_members == 2), "seed {seed}");
     }
 }
@@ -112,7 +97,7 @@ fn rolling_control_plane_restart_loses_no_workload_requests() {
 fn stopped_api_server_stays_in_rotation_for_two_to_four_seconds() {
     let scenario = load("measured/masters", &[]);
     for seed in SEED_RANGE {
-        let trace = finished(&scenario, seed, true).trace.expect("it was asked for");
+        let trace = trace_of(&scenario, seed);
         let stopping = event_times(&trace, |fact| matches!(fact, Fact::ServerStopping { .. }));
         let out = event_times(&trace, |fact| matches!(fact, Fact::ServerInRotation { used: false, .. }));
         assert_eq!((stopping.len(), out.len()), (3, 3), "seed {seed}");
@@ -126,15 +111,13 @@ fn stopped_api_server_stays_in_rotation_for_two_to_four_seconds() {
 fn workers_restarted_one_at_a_time_are_never_reported_not_ready() {
     let scenario = load("measured/upgradeworkers", &[]);
     for seed in SEED_RANGE {
-        let done = finished(&scenario, seed, true);
-        assert_conserved(&done.outcome);
-        assert_eq!(done.outcome.upgrade.result, UpgradeResult::Completed, "seed {seed}");
-        assert_eq!((phase_times(&done.outcome, "draining").len(), done.outcome.upgrade.remarks.len()), (3, 3));
-        for (start, lasted) in phase_times(&done.outcome, "transition") {
+        let (outcome, trace) = run_traced(&scenario, seed);
+        assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "seed {seed}");
+        assert_eq!((phase_times(&outcome, "draining").len(), outcome.upgrade.remarks.len()), (3, 3));
+        for (start, restart_secs) in phase_times(&outcome, "transition") {
             // A worker's restart takes 5 s of downtime, 1 s for each of three services, and six commands.
-            assert!((8.08..8.25).contains(&lasted), "seed {seed}: {lasted} from {start}");
+            assert!((8.08..8.25).contains(&restart_secs), "seed {seed}: {restart_secs} from {start}");
         }
-        let trace = done.trace.expect("it was asked for");
         let unready = |fact: &Fact| matches!(fact, Fact::NodeReadyIs { ready, .. } if *ready != NodeReady::True);
         assert_eq!(event_times(&trace, unready), Vec::<f64>::new(), "seed {seed}");
         let uncordoned = event_times(&trace, |fact| matches!(fact, Fact::NodeCordoned { unschedulable: false, .. }));
@@ -144,9 +127,8 @@ fn workers_restarted_one_at_a_time_are_never_reported_not_ready() {
 
 #[test]
 fn undrained_pods_survive_a_kubelet_restart_but_are_unready_until_probed() {
-    let done = finished(&load("measured/upgradeworkers", &["strategy.drain=false"]), 1, true);
-    let trace = done.trace.expect("it was asked for");
-    assert_eq!(done.outcome.pods.moves, 0);
+    let (outcome, trace) = run_traced(&load("measured/upgradeworkers", &["strategy.drain=false"]), 1);
+    assert_eq!(outcome.pods.moves, 0);
     assert_eq!(event_times(&trace, |fact| matches!(fact, Fact::PodExited { .. })), Vec::<f64>::new());
     let unready = event_times(&trace, |fact| matches!(fact, Fact::PodReady { ready: false, .. }));
     assert_eq!(unready.len(), 6, "each pod once: {unready:?}");
@@ -156,10 +138,9 @@ fn undrained_pods_survive_a_kubelet_restart_but_are_unready_until_probed() {
 #[test]
 fn in_place_upgrade_brings_every_node_to_the_target_version() {
     let to = ["cluster.version={ from = \"1.20.2\", to = \"1.20.15\" }"];
-    let done = finished(&load("measured-cluster", &to), 1, true);
-    assert_eq!(done.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", done.outcome.reasons);
-    assert_eq!(done.outcome.skew_violations, 0);
-    let trace = done.trace.expect("it was asked for");
+    let (outcome, trace) = run_traced(&load("measured-cluster", &to), 1);
+    assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{:?}", outcome.reasons);
+    assert_eq!(outcome.skew_violations, 0);
     let registered = |fact: &Fact| matches!(fact, Fact::NodeRegistered { version, .. } if version.patch == 15);
     let at = event_times(&trace, registered);
     assert_eq!(at.len(), 6, "three masters and three workers: {at:?}");
@@ -169,11 +150,11 @@ fn in_place_upgrade_brings_every_node_to_the_target_version() {
 #[test]
 fn run_without_an_upgrade_is_checked_until_the_time_limit() {
     let scenario = load("measured/rollout", &["objective.max_lost=0"]);
-    let done = finished(&scenario, 1, true);
-    assert_eq!(done.trace.expect("it was asked for").end, Time::ZERO + scenario.spec.horizon);
-    assert_eq!(done.outcome.verdict, Verdict::Refuted, "abrupt exits lose requests");
-    assert_eq!(done.outcome.upgrade.result, UpgradeResult::Completed);
-    assert_eq!(done.outcome.pods.moves, 4);
+    let (outcome, trace) = run_traced(&scenario, 1);
+    assert_eq!(trace.end, Time::ZERO + scenario.spec.horizon);
+    assert_eq!(outcome.verdict, Verdict::Refuted, "abrupt exits lose requests");
+    assert_eq!(outcome.upgrade.result, UpgradeResult::Completed);
+    assert_eq!(outcome.pods.moves, 4);
     let quiet = run(&load("measured/rollout", &["app.web.restart_at=\"never\"", "objective.max_lost=0"]), 1);
     assert_eq!((quiet.verdict, quiet.requests.lost), (Verdict::Holds, 0));
 }
@@ -182,7 +163,7 @@ fn run_without_an_upgrade_is_checked_until_the_time_limit() {
 fn rollout_starts_at_a_random_phase_of_probe_and_status_timers() {
     let scenario = load("measured/rollout", &[]);
     let lags = |seed| {
-        let trace = finished(&scenario, seed, true).trace.expect("it was asked for");
+        let trace = trace_of(&scenario, seed);
         let first = |what: &dyn Fn(&Fact) -> bool| event_times(&trace, what)[0];
         let deleted = first(&|fact| matches!(fact, Fact::PodDeleting { .. }));
         let unready = first(&|fact| matches!(fact, Fact::PodReady { ready: false, .. })) - deleted;

@@ -1,23 +1,16 @@
 //! Reproduces public incident reports about cloud providers and upgrade tools, and tests the fix for each.
 
-use std::sync::atomic::AtomicBool;
-
 use rollproof::import::{InputFiles, Options, import};
 use rollproof::prove::advise::{AdviseOptions, advise};
-use rollproof::prove::{ExecOptions, NoJournal, review};
-use rollproof::scenario::{self, Scenario};
+use rollproof::prove::review;
 use rollproof::sim::outcome::UpgradeResult;
 use rollproof::sim::{Outcome, RunOptions};
+
+use crate::common::{exec_options, try_parse};
 
 const CLIENT_NODE_POOL_TOML: &str =
     "{ name = 'clients', count = 1, upgrade = false, runs_apps = false, in_load_balancer = false }";
 
-fn try_parse_scenario(text: &str, overrides: &[&str]) -> Result<Scenario, scenario::ScenarioError> {
-    let overrides: Vec<String> = overrides.iter().map(|it| (*it).to_owned()).collect();
-    scenario::parse("test.toml", text, &overrides, None)
-}
-
-/// The TOML of a scenario with a `workers` pool configured by `worker_pool_keys`, and a `clients` pool.
 fn scenario_toml(strategy: &str, worker_pool_keys: &str, extra_toml: &str) -> String {
     format!(
         "schema = 1\ncluster.version = {{ from = '1.32.9', to = '1.33.5' }}\nstrategy.name = '{strategy}'\n\
@@ -26,7 +19,7 @@ fn scenario_toml(strategy: &str, worker_pool_keys: &str, extra_toml: &str) -> St
 }
 
 fn run_seed(text: &str, overrides: &[&str], seed: u64) -> Outcome {
-    let scenario = try_parse_scenario(text, overrides).unwrap_or_else(|refused| panic!("{refused}"));
+    let scenario = try_parse("test.toml", text, overrides).unwrap_or_else(|refused| panic!("{refused}"));
     review::run(&scenario, seed, RunOptions { trace: true, ..RunOptions::default() })
         .expect("the scenario runs")
         .outcome
@@ -36,7 +29,8 @@ fn run_scenario_toml(text: &str, overrides: &[&str]) -> Outcome {
     run_seed(text, overrides, 1)
 }
 
-/// Source: aws/containers-roadmap issue 2748.
+/// With `externalTrafficPolicy: Local`, requests are lost if EKS removes nodes from the load balancer when it cordons
+/// them. Source: aws/containers-roadmap issue 2748.
 #[test]
 fn a_local_traffic_policy_survives_eks_only_if_nodes_are_excluded_after_their_drain() {
     let ingress = "[app.ingress]\nreplicas = 3\nspread = 'one-per-host'\nreadiness.period = '5s'\n\
@@ -61,7 +55,7 @@ fn eks_updates_a_group_of_two_nodes_in_about_the_reported_time() {
     assert!((750.0..3600.0).contains(&seconds), "{seconds}");
 }
 
-/// Source: Azure/AKS issue 3055.
+/// AKS can drain the next node before the evicted pod's replacement has pulled its image. Source: Azure/AKS issue 3055.
 #[test]
 fn a_soak_or_a_pdb_keeps_aks_from_outrunning_slow_image_pulls() {
     let web = "limits.tail = '30m'\n[app.web]\nreplicas = 2\nimage_pull = '15m'\npre_stop = '10s'\n\
@@ -74,7 +68,7 @@ fn a_soak_or_a_pdb_keeps_aks_from_outrunning_slow_image_pulls() {
     }
 }
 
-/// Source: kubernetes/kubeadm issue 2991.
+/// API writes stall on an API server whose local etcd member has stopped. Source: kubernetes/kubeadm issue 2991.
 #[test]
 fn stopping_the_api_server_before_its_etcd_keeps_writes_from_stalling() {
     let probe = "cluster.control_plane.load_balancer = { preset = 'haproxy', next_tries = 2 }\nprobe = [{ name = \
@@ -88,7 +82,8 @@ fn stopping_the_api_server_before_its_etcd_keeps_writes_from_stalling() {
     assert!(failed(&scenario_toml("plan", "count = 1", &format!("{probe}\n{stage}")), &[]) < 5);
 }
 
-/// Source: sentry-kubernetes/charts issue 2038.
+/// If an image is gone from its registry, running pods continue, but pods on new nodes cannot start. Source:
+/// sentry-kubernetes/charts issue 2038.
 #[test]
 fn a_missing_image_stops_only_its_own_workload_and_only_on_new_nodes() {
     let rest = "[app.db]\nreadiness = {}\ntraffic.users = { from = 'pool:clients', rps = 1 }\n[app.web]\n\
@@ -115,17 +110,15 @@ fn scenario_toml_with_subnet(strategy: &str, addresses: u32) -> String {
 }
 
 fn advised_changes(text: &str, overrides: &[&str]) -> Vec<String> {
-    let (stop, mut question) = (AtomicBool::new(false), AdviseOptions::default());
+    let mut question = AdviseOptions::default();
     question.seeds = 1;
-    let mut work =
-        ExecOptions { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
-    let scenario = try_parse_scenario(text, overrides).expect("the scenario is valid");
-    let advice = advise(&scenario, &question, &mut work).expect("the search ends");
+    let scenario = try_parse("test.toml", text, overrides).expect("the scenario is valid");
+    let advice = advise(&scenario, &question, &mut exec_options(1)).expect("the search ends");
     assert!(advice.holds(), "{advice:#?}");
     advice.changes.iter().map(|change| format!("{}={}", change.path, change.value)).collect()
 }
 
-/// Source: Azure/AKS issue 2119.
+/// A surge node cannot be launched if its subnet has no free IP addresses. Source: Azure/AKS issue 2119.
 #[test]
 fn a_full_subnet_stops_every_upgrade_that_adds_nodes() {
     for strategy in ["aks-rolling", "gke-surge", "eks-managed"] {
@@ -156,7 +149,8 @@ fn advice_lowers_the_surge_or_enlarges_the_subnet() {
 fn a_subnet_of_an_unknown_pool_is_rejected() {
     let text = scenario_toml_with_subnet("aks-rolling", 251).replace("{ workers = 101 }", "{ worker = 101 }");
     assert!(
-        try_parse_scenario(&text, &[]).is_err_and(|refused| refused.to_string().contains("did you mean `workers`?"))
+        try_parse("test.toml", &text, &[])
+            .is_err_and(|refused| refused.to_string().contains("did you mean `workers`?"))
     );
 }
 
@@ -179,7 +173,7 @@ fn the_subnet_of_a_cluster_api_aks_cluster_is_imported() {
 #[test]
 fn etcd_3_7_needs_3_6_11_first() {
     let text = scenario_toml("kubeadm", "count = 1", "").replace("1.32.9", "1.36.2").replace("1.33.5", "1.37.0");
-    let warnings = |overrides| format!("{:?}", try_parse_scenario(&text, overrides).unwrap().warnings);
+    let warnings = |overrides| format!("{:?}", try_parse("test.toml", &text, overrides).unwrap().warnings);
     assert!(warnings(&[]).contains("to 3.7.0 is not supported") && !warnings(&[]).contains("newer than"));
     assert!(!warnings(&["cluster.etcd.version.from=3.6.11"]).contains("is not supported"));
 }

@@ -6,7 +6,7 @@ use rollproof::scenario;
 use rollproof::sim::outcome::{Outcome, UpgradeResult, Verdict};
 use rollproof::strategy::{CATALOG, TargetVersionUse};
 
-use crate::common::{finished, run};
+use crate::common::{self, finished, run};
 use crate::end_state::{load, outcome, parse};
 
 /// Seven workers in three zones. A surge of seven puts two more nodes in the first zone than in the others.
@@ -188,7 +188,7 @@ fn a_custom_worker_plan_passes_on_a_managed_control_plane_across_versions() {
     for provider in ["eks", "aks", "true"] {
         let managed = format!("cluster.control_plane.managed={provider}");
         let scenario = load("plan", &[stage, &managed, "cluster.version.from=1.33.0", "strategy.hops=each-minor"]);
-        let again = scenario::parse("test.toml", scenario::resolved(&scenario), &[], None).expect("it reads back");
+        let again = common::parse("test.toml", scenario::resolved(&scenario), &[]);
         let outcome = run(&scenario, 1);
         assert_eq!((outcome.verdict, outcome.peak_extra_nodes), (Verdict::Holds, 6), "{:?}", outcome.reasons);
         assert_eq!(run(&again, 1).digest, outcome.digest, "{provider}");
@@ -197,12 +197,15 @@ fn a_custom_worker_plan_passes_on_a_managed_control_plane_across_versions() {
 
 #[test]
 fn the_eksctl_timeout_covers_the_whole_node_group() {
-    let result = |timeout: &str| {
+    let result_with_timeout = |timeout: &str| {
         let timeout = format!("strategy.drain_timeout={timeout}");
         run(&load("eksctl", &concat_overrides(&UNEVEN_ZONE_OVERRIDES, &["app.web.spread=hosts", &timeout])), 1)
             .upgrade
             .result
     };
-    // Each of the seven drains takes at least the 10 s of the preStop hook.
-    assert_eq!([result("50s"), result("5m")], [UpgradeResult::Failed, UpgradeResult::Completed]);
+    // Each of the seven drains takes at least the 10 s preStop hook, so a 50 s timeout for the group is too short.
+    assert_eq!(
+        [result_with_timeout("50s"), result_with_timeout("5m")],
+        [UpgradeResult::Failed, UpgradeResult::Completed]
+    );
 }

@@ -1,12 +1,12 @@
 //! Rollouts and drains of Deployments, StatefulSets and DaemonSets. Each test cites its source.
 
-use rollproof::scenario::{self, Scenario};
+use rollproof::scenario::Scenario;
 use rollproof::sim::FinishedRun;
 use rollproof::sim::outcome::{UpgradeResult, Verdict};
 use rollproof::world::fact::Fact;
 use rollproof::world::ids::PodId;
 
-use crate::common::{assert_conserved, finished, load, run};
+use crate::common::{client_pool_toml, finished, load, parse, run};
 
 /// A scenario with three workers in three zones, a client node, these workloads, and no upgrade.
 fn scenario_with_apps(apps: &str, overrides: &[&str]) -> Scenario {
@@ -20,23 +20,13 @@ replicas = 3
 name = \"workers\"
 count = 3
 zones = 3
-[[node_pool]]
-name = \"clients\"
-count = 1
-upgrade = false
-runs_apps = false
-in_load_balancer = false
 [strategy]
 name = \"none\"
 [limits]
 horizon = \"20m\"
 tail = \"10s\"
 ";
-    let overrides: Vec<String> = overrides.iter().map(|&text| text.to_owned()).collect();
-    match scenario::parse("rollouts.toml", &format!("{head}{apps}"), &overrides, None) {
-        Ok(scenario) => scenario,
-        Err(refused) => panic!("{refused}"),
-    }
+    parse("rollouts.toml", &format!("{head}{}{apps}", client_pool_toml(1)), overrides)
 }
 
 const WEB_DEPLOYMENT_TOML: &str = "\
@@ -105,7 +95,6 @@ fn recreate_strategy_creates_new_pods_only_after_all_old_ones_are_gone() {
     assert!(gone.iter().all(|gone| created.iter().all(|created| gone <= created)), "{story:?}");
     assert_eq!(min_ready_pods(&finished, "web"), 0);
     assert!(finished.outcome.requests.lost > 0, "nobody is there");
-    assert_conserved(&finished.outcome);
 }
 
 /// Source: kubernetes `rolling.go`. No request is lost if the preStop hook outlasts endpoint propagation.
@@ -281,7 +270,7 @@ fn one_dead_node_halts_a_daemon_sets_rollout() {
     assert_eq!(pod_names(&story, "created").len(), 0);
 }
 
-/// Drains that were measured on GKE. Source: one author's table of single runs; see
+/// Compares simulated drain times with times measured on GKE. Source: a published table with one run per case; see
 /// `scenarios/public/drain-table.toml`.
 #[test]
 fn drains_match_the_published_gke_measurements() {
@@ -372,13 +361,14 @@ tolerate_all = true
 host_network = true
 readiness = { period = \"2s\" }
 ";
-    let plan = "strategy={ name = \"plan\", start = \"1m\", stage = [{ rollout = \"proxy\" }, { rollout = \"dns\" }] }";
-    let good = finished(&scenario_with_apps(apps, &[plan]), 1, true);
+    let scenario =
+        "strategy={ name = \"plan\", start = \"1m\", stage = [{ rollout = \"proxy\" }, { rollout = \"dns\" }] }";
+    let good = finished(&scenario_with_apps(apps, &[scenario]), 1, true);
     assert_eq!(good.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", good.outcome.upgrade.blocker);
     let (proxies, dns) = (pod_events(&good, "proxy"), pod_events(&good, "dns"));
     assert_eq!(pod_names(&proxies, "gone").len(), 7, "three masters, three workers, one of the clients'");
     assert!(event_times(&proxies, "gone").last() < event_times(&dns, "created").first(), "one after the other");
-    let bad = run(&scenario_with_apps(apps, &[plan, "app.dns.rollout.image=\"never-ready\""]), 1);
+    let bad = run(&scenario_with_apps(apps, &[scenario, "app.dns.rollout.image=\"never-ready\""]), 1);
     assert_eq!(bad.upgrade.result, UpgradeResult::Failed, "{:?}", bad.upgrade.blocker);
     assert!(bad.upgrade.blocker.unwrap_or_default().contains("progress deadline"));
 }

@@ -9,17 +9,15 @@ use rollproof::world::behaviour::Behaviour;
 use rollproof::world::fact::Fact;
 use rollproof::world::ids::PodId;
 
-use crate::common::{finished, run};
-
-const CLIENT_NODE_POOL_TOML: &str =
-    "[[node_pool]]\nname = \"clients\"\ncount = 2\nupgrade = false\nruns_apps = false\nin_load_balancer = false\n";
+use crate::common::{client_pool_toml, run, run_traced, trace_of};
 
 /// Parses a scenario with three control-plane nodes, three workers, client nodes and these versions, followed by the
 /// TOML in `extra_toml`.
 fn try_upgrade_scenario(from_version: &str, to_version: &str, extra_toml: &str) -> Result<Scenario, String> {
     let text = format!(
         "schema = 1\n[cluster]\nversion = {{ from = \"{from_version}\", to = \"{to_version}\" }}\n\
-         [[node_pool]]\nname = \"workers\"\ncount = 3\nzones = 1\n{CLIENT_NODE_POOL_TOML}{extra_toml}"
+         [[node_pool]]\nname = \"workers\"\ncount = 3\nzones = 1\n{}{extra_toml}",
+        client_pool_toml(2)
     );
     scenario::parse("versions.toml", &text, &[], None).map_err(|refused| refused.to_string())
 }
@@ -28,7 +26,6 @@ fn upgrade_scenario(from_version: &str, to_version: &str, extra_toml: &str) -> S
     try_upgrade_scenario(from_version, to_version, extra_toml).unwrap_or_else(|refused| panic!("{refused}"))
 }
 
-/// A workload that loses no requests when it is terminated gracefully.
 const GRACEFUL_WORKLOAD: &str = "[app.web]\nreplicas = 4\nreadiness = { period = \"2s\" }\npre_stop = \"10s\"\n\
                        grace = \"60s\"\non_sigterm = \"drain\"\npdb = { max_unavailable = 1 }\n\
                        traffic.users = { from = \"pool:clients\", rps = 50 }\n";
@@ -45,15 +42,14 @@ fn in_place_kubelet_upgrade_restarts_containers_if_their_hash_changes() {
     let in_place = "[strategy]\nname = \"plan\"\n[[strategy.stage]]\nname = \"workers\"\ngroups = \"workers\"\n\
                     steps = [\"kubelet\", { gate = [\"node-ready\", \"apps\"], every = \"10s\" }]\n";
     for (from, to, restarts) in [("1.30.8", "1.31.4", 4), ("1.32.1", "1.33.1", 0), ("1.15.7", "1.16.3", 4)] {
-        let ran = finished(&upgrade_scenario(from, to, &format!("{GRACEFUL_WORKLOAD}{in_place}")), 1, true);
-        let trace = ran.trace.expect("asked for");
+        let (outcome, trace) = run_traced(&upgrade_scenario(from, to, &format!("{GRACEFUL_WORKLOAD}{in_place}")), 1);
         let found = trace.records.iter().filter(|record| matches!(record.fact, Fact::PodRestarted { .. })).count();
         assert_eq!(found, restarts, "{from} to {to}");
-        assert_eq!(ran.outcome.requests.lost > 0, restarts > 0, "{from} to {to}: no budget applies");
+        assert_eq!(outcome.requests.lost > 0, restarts > 0, "{from} to {to}: no budget applies");
     }
 }
 
-/// Source: kubernetes PR 94381.
+/// From 1.20, a pod that is not Ready can be evicted if its PDB has enough healthy pods. Source: kubernetes PR 94381.
 #[test]
 fn up_to_1_19_an_exhausted_pdb_blocks_evicting_a_crash_looping_pod() {
     let rest = format!(
@@ -63,7 +59,7 @@ fn up_to_1_19_an_exhausted_pdb_blocks_evicting_a_crash_looping_pod() {
         GRACEFUL_WORKLOAD.replace("replicas = 4", "replicas = 3")
     );
     let goes = |version: &str| {
-        let trace = finished(&upgrade_scenario(version, version, &rest), 1, true).trace.expect("asked for");
+        let trace = trace_of(&upgrade_scenario(version, version, &rest), 1);
         let broken = trace.records.iter().find_map(|record| match record.fact {
             Fact::PodRestarted { pod, .. } => Some(pod),
             _ => None,
@@ -109,8 +105,7 @@ fn terminating_a_node_right_after_its_drain_holds_volumes_for_six_minutes() {
                 [strategy]\nname = \"plan\"\n[[strategy.stage]]\nname = \"workers\"\ngroups = \"workers\"\n\
                 steps = [{ surge = 1 }, \"cordon\", \"drain\", LAST]\n";
     let longest = |last: &str| {
-        let trace =
-            finished(&upgrade_scenario("1.29.1", "1.29.3", &rest.replace("LAST", last)), 1, true).trace.expect("kept");
+        let trace = trace_of(&upgrade_scenario("1.29.1", "1.29.3", &rest.replace("LAST", last)), 1);
         let gone = trace.records.iter().filter(|record| matches!(record.fact, Fact::PodDeleting { .. }));
         let back = gone.filter_map(|record| {
             let at = record.at.secs_f64();
@@ -127,16 +122,15 @@ fn terminating_a_node_right_after_its_drain_holds_volumes_for_six_minutes() {
 fn concurrent_deletion_delays_an_endpoint_slice_update_from_1_19() {
     let fault =
         |pod: u32, at: &str| format!("[[fault]]\nkind = \"pod-delete\"\ntarget = \"web-{pod}\"\nat = \"{at}\"\n");
-    // Slow etcd writes keep the first EndpointSlice update in flight when the second deletion arrives.
-    let slow = "[cluster.etcd]\nfsync = \"60ms\"\n";
+    // Make etcd writes slow, so that the first EndpointSlice update is still in flight when the second pod is deleted.
+    let slow_etcd = "[cluster.etcd]\nfsync = \"60ms\"\n";
     let rest = format!(
         "{GRACEFUL_WORKLOAD}{}{}[strategy]\nname = \"none\"\n[limits]\nhorizon = \"5m\"\n",
         fault(0, "60s"),
         fault(1, "60040ms")
     );
     let lag = |version: &str| {
-        let trace =
-            finished(&upgrade_scenario(version, version, &format!("{slow}{rest}")), 1, true).trace.expect("kept");
+        let trace = trace_of(&upgrade_scenario(version, version, &format!("{slow_etcd}{rest}")), 1);
         let (of, from) = (PodId(1), 60.0);
         let deleted = first_event_time(&trace, from, |fact| matches!(fact, Fact::PodDeleting { pod } if *pod == of))
             .expect("it goes");
@@ -173,8 +167,7 @@ fn new_api_server_dies_while_the_old_one_holds_the_port_from_1_24() {
          name = \"by-hand\"\nhalf = \"masters\"\ncommand_time = \"0s\"\n"
     );
     let returned = |version: &str, exit: &str| {
-        let trace =
-            finished(&upgrade_scenario(version, version, &format!("{rest}{exit}")), 1, true).trace.expect("kept");
+        let trace = trace_of(&upgrade_scenario(version, version, &format!("{rest}{exit}")), 1);
         trace.records.iter().filter(|record| matches!(record.fact, Fact::ServerReady { .. })).count()
     };
     assert_eq!([returned("1.23.17", ""), returned("1.24.1", "")], [3, 0]);
@@ -188,8 +181,7 @@ fn stateful_set_pod_moves_off_an_out_of_service_node_from_1_26() {
                 [[fault]]\nkind = \"node-power-off\"\ntarget = \"workers-1\"\nat = \"60s\"\nlasting = \"never\"\n\
                 [strategy]\nname = \"none\"\n[limits]\nhorizon = \"40m\"\n";
     let back = |version: &str, actor: &str| {
-        let trace =
-            finished(&upgrade_scenario(version, version, &format!("{rest}{actor}")), 1, true).trace.expect("kept");
+        let trace = trace_of(&upgrade_scenario(version, version, &format!("{rest}{actor}")), 1);
         first_event_time(&trace, 60.0, |fact| matches!(fact, Fact::PodReady { ready: true, .. }))
     };
     let taint = "[[actor]]\nname = \"out-of-service\"\n";
@@ -198,7 +190,8 @@ fn stateful_set_pod_moves_off_an_out_of_service_node_from_1_26() {
     assert!((360.0..480.0).contains(&after), "{after}");
 }
 
-/// Source: kubernetes PR 137926.
+/// In the first 1.35 patch releases, one crash-looping pod stops the rolling update of a Parallel StatefulSet. Source:
+/// kubernetes PR 137926.
 #[test]
 fn a_broken_pod_blocks_a_parallel_stateful_set_in_the_first_patches_of_1_35() {
     let rest = "[app.web]\nkind = \"StatefulSet\"\npod_management = \"Parallel\"\nreplicas = 4\nrestart_at = \"5m\"\n\
@@ -206,7 +199,7 @@ fn a_broken_pod_blocks_a_parallel_stateful_set_in_the_first_patches_of_1_35() {
                 [[fault]]\nkind = \"memory-kill\"\ntarget = \"web-1\"\nat = \"30s\"\nlasting = \"never\"\nfills = \"1s\"\n\
                 [strategy]\nname = \"none\"\n[limits]\nhorizon = \"15m\"\n";
     let replaced = |version: &str| {
-        let trace = finished(&upgrade_scenario(version, version, rest), 1, true).trace.expect("kept");
+        let trace = trace_of(&upgrade_scenario(version, version, rest), 1);
         trace.records.iter().filter(|record| matches!(record.fact, Fact::PodDeleting { .. })).count()
     };
     assert_eq!((replaced("1.35.1"), replaced("1.34.2") >= 3, replaced("1.35.4") >= 3), (0, true, true));
@@ -225,7 +218,7 @@ fn kube_proxy_updates_lag_after_etcd_is_leaderless_for_three_timeouts() {
         let rest =
             format!("{GRACEFUL_WORKLOAD}{delete}{faults}[strategy]\nname = \"none\"\n[limits]\nhorizon = \"5m\"\n");
         let lag = |seed| {
-            let trace = finished(&upgrade_scenario("1.30.4", "1.30.4", &rest), seed, true).trace.expect("kept");
+            let trace = trace_of(&upgrade_scenario("1.30.4", "1.30.4", &rest), seed);
             let out = first_event_time(&trace, 70.0, |fact| matches!(fact, Fact::EndpointSet { .. }))?;
             let soon = trace.records.iter().filter(|record| (out..out + 4.0).contains(&record.at.secs_f64()));
             let mut programmed = soon.filter(|record| matches!(record.fact, Fact::RulesProgrammed { .. }));
@@ -250,7 +243,7 @@ fn crash_looping_api_servers_recover_minutes_after_etcd() {
     assert!((620.0..920.0).contains(&gap), "{gap} s, ten minutes of them without etcd");
 }
 
-/// Source: Kubespray `etcd_access_addresses`.
+/// Kubespray gives each API server the addresses of all etcd members. Source: Kubespray `etcd_access_addresses`.
 #[test]
 fn api_server_with_all_etcd_endpoints_survives_its_local_member() {
     let rest = "[app.web]\n[[fault]]\nkind = \"etcd-member-stop\"\ntarget = \"master-1\"\nat = \"1m\"\nlasting = \"5m\"\n\
@@ -262,7 +255,8 @@ fn api_server_with_all_etcd_endpoints_survives_its_local_member() {
     assert!(degraded("own") > 60.0 && degraded("all") < 5.0, "{} and {} s", degraded("own"), degraded("all"));
 }
 
-/// Sources: kubernetes PRs 95981, 96778 and 100376.
+/// client-go's HTTP/2 health check was backported to 1.18.18 and 1.19.5. Sources: kubernetes PRs 95981, 96778 and
+/// 100376.
 #[test]
 fn http2_pings_are_enabled_in_the_backported_patch_versions() {
     let pings = |text: &str| Behaviour::of(text.parse().expect("a version")).http2_ping;
@@ -302,7 +296,8 @@ fn prestop_hook_delays_only_a_native_sidecars_shutdown() {
     assert!(lost("[app.web.sidecar]\n") > 0);
 }
 
-/// Source: Envoy Gateway issue 9210.
+/// A gateway pod that fails its readiness probe while it shuts down loses requests under `externalTrafficPolicy:
+/// Local`. Source: Envoy Gateway issue 9210.
 #[test]
 fn failing_readiness_at_shutdown_loses_requests_with_local_policy() {
     let rest = "[app.gateway]\nreplicas = 3\nspread = \"one-per-host\"\nreadiness = { period = \"5s\", failure_threshold = 1 }\n\
@@ -316,10 +311,11 @@ fn failing_readiness_at_shutdown_loses_requests_with_local_policy() {
 
 #[test]
 fn etcd_and_cgroup_prerequisites_are_reported_without_a_run() {
-    let plan = upgrade_scenario("1.33.1", "1.35.1", "[app.web]\n[strategy]\nname = \"kops\"\nhops = \"each-minor\"\n");
-    let told: Vec<&str> = plan.warnings.messages().collect();
+    let scenario =
+        upgrade_scenario("1.33.1", "1.35.1", "[app.web]\n[strategy]\nname = \"kops\"\nhops = \"each-minor\"\n");
+    let told: Vec<&str> = scenario.warnings.messages().collect();
     assert!(told.iter().any(|said| said.contains("upgrading etcd from 3.5.21 to 3.6")), "{told:?}");
-    let found = checks::all(&plan);
+    let found = checks::all(&scenario);
     assert!(found.iter().any(|finding| finding.message.contains("cgroup v1")), "{found:?}");
     let managed = upgrade_scenario("1.33.1", "1.34.1", "[app.web]\n[strategy]\nname = \"eks-managed\"\n");
     assert!(managed.warnings.is_empty(), "etcd and hosts are the cloud's");
@@ -327,12 +323,13 @@ fn etcd_and_cgroup_prerequisites_are_reported_without_a_run() {
 
 #[test]
 fn unknown_newer_version_runs_with_a_warning() {
-    let plan = upgrade_scenario("1.37", "1.38.0-beta.1", "[app.web]\n[strategy]\nname = \"eks-managed\"\n");
+    let scenario = upgrade_scenario("1.37", "1.38.0-beta.1", "[app.web]\n[strategy]\nname = \"eks-managed\"\n");
     assert!(
-        plan.warnings
+        scenario
+            .warnings
             .messages()
             .any(|said| said.contains("Kubernetes 1.38 is newer than the versions that rollproof knows"))
     );
-    let outcome = run(&plan, 1);
+    let outcome = run(&scenario, 1);
     assert_eq!((outcome.upgrade.result, outcome.verdict), (UpgradeResult::Completed, Verdict::Holds));
 }

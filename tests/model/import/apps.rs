@@ -7,8 +7,9 @@ fn imported_value_for_pod_spec(pod_spec: &str, key: &str) -> Option<String> {
     scenario_value(&import_yaml_text(&deployment_yaml(pod_spec, "")), "[app.web]", key)
 }
 
-fn imported_value_for_workload(kind: &str, spec: &str, key: &str) -> Option<String> {
-    scenario_value(&import_yaml_text(&workload_yaml(kind, "", spec)), "[app.web]", key)
+#[track_caller]
+fn assert_pod_spec_gives(pod_spec: &str, key: &str, expected: &str) {
+    assert_web_value(&deployment_yaml(pod_spec, ""), key, expected);
 }
 
 fn some_string(value: &str) -> Option<String> {
@@ -17,8 +18,8 @@ fn some_string(value: &str) -> Option<String> {
 
 #[test]
 fn replicas_default_to_one_and_an_unsubstituted_variable_is_marked_assumed() {
-    assert_eq!(imported_value_for_workload("Deployment", "", "replicas"), some_string("1"));
-    assert_eq!(imported_value_for_workload("Deployment", "  replicas: 3\n", "replicas"), some_string("3"));
+    assert_web_value(&workload_yaml("Deployment", "", ""), "replicas", "1");
+    assert_web_value(&workload_yaml("Deployment", "", "  replicas: 3\n"), "replicas", "3");
     let found = import_yaml_text(&deployment_yaml("", "  replicas: ${REPLICAS}\n"));
     assert!(found.scenario.contains("replicas = 1  # assumed: `spec.replicas` is not a number"), "{}", found.scenario);
 }
@@ -32,34 +33,20 @@ fn requests_are_summed_and_the_largest_init_container_counts_alone() {
         one("0.2", "64Mi"),
         one("50m", "1Gi")
     );
-    assert_eq!(
-        (imported_value_for_pod_spec(&pod, "cpu"), imported_value_for_pod_spec(&pod, "memory")),
-        (some_string("300"), some_string("1024"))
-    );
-    // A missing request defaults to the limit, or to 0 without one.
-    assert_eq!(
-        imported_value_for_pod_spec("containers: [{name: a, resources: {limits: {cpu: 1}}}]", "cpu"),
-        some_string("1000")
-    );
-    assert_eq!(imported_value_for_pod_spec("", "cpu"), some_string("0"));
+    assert_pod_spec_gives(&pod, "cpu", "300");
+    assert_pod_spec_gives(&pod, "memory", "1024");
+    // A container without a CPU request gets its CPU limit as the request, or 0 if it has no limit.
+    assert_pod_spec_gives("containers: [{name: a, resources: {limits: {cpu: 1}}}]", "cpu", "1000");
+    assert_pod_spec_gives("", "cpu", "0");
     let range = "---\napiVersion: v1\nkind: LimitRange\nmetadata: {name: x}\nspec: {limits: [{type: Container, defaultRequest: {cpu: 50m}}]}\n";
-    assert_eq!(
-        scenario_value(&import_yaml_text(&(deployment_yaml("", "") + range)), "[app.web]", "cpu"),
-        some_string("50")
-    );
+    assert_web_value(&(deployment_yaml("", "") + range), "cpu", "50");
 }
 
 #[test]
 fn slowest_probe_among_the_containers_is_used_for_the_pod() {
     let pod = "containers: [{name: a, readinessProbe: {periodSeconds: 2}}, {name: b, readinessProbe: {initialDelaySeconds: 30, failureThreshold: 5}}]";
-    assert_eq!(
-        imported_value_for_pod_spec(pod, "readiness"),
-        some_string("{ initial_delay = \"30s\", failure_threshold = 5 }")
-    );
-    assert_eq!(
-        imported_value_for_pod_spec("containers: [{name: a, livenessProbe: {tcpSocket: {port: 1}}}]", "liveness"),
-        some_string("{}")
-    );
+    assert_pod_spec_gives(pod, "readiness", "{ initial_delay = \"30s\", failure_threshold = 5 }");
+    assert_pod_spec_gives("containers: [{name: a, livenessProbe: {tcpSocket: {port: 1}}}]", "liveness", "{}");
 }
 
 #[test]
@@ -67,12 +54,9 @@ fn pre_stop_is_imported_and_an_estimate_stays_within_the_grace_period() {
     let hook = |command: &str, rest: &str| {
         format!("{rest}containers: [{{name: a, lifecycle: {{preStop: {{exec: {{command: [sh, -c, '{command}']}}}}}}}}]")
     };
-    assert_eq!(imported_value_for_pod_spec(&hook("sleep 15", ""), "pre_stop"), some_string("\"15s\""));
-    assert_eq!(imported_value_for_pod_spec(&hook("/bin/leave", ""), "pre_stop"), some_string("\"5s\""));
-    assert_eq!(
-        imported_value_for_pod_spec(&hook("/bin/leave", "terminationGracePeriodSeconds: 4, "), "pre_stop"),
-        some_string("\"2s\"")
-    );
+    assert_pod_spec_gives(&hook("sleep 15", ""), "pre_stop", "\"15s\"");
+    assert_pod_spec_gives(&hook("/bin/leave", ""), "pre_stop", "\"5s\"");
+    assert_pod_spec_gives(&hook("/bin/leave", "terminationGracePeriodSeconds: 4, "), "pre_stop", "\"2s\"");
     let none = import_yaml_text(&deployment_yaml(&hook("/bin/leave", "terminationGracePeriodSeconds: 0, "), ""));
     assert!(
         lists_field_as_unsupported(&none, "preStop")
@@ -107,12 +91,13 @@ fn service_mesh_proxy_is_imported_as_a_sidecar() {
     assert_eq!(beside(&marked("sidecar.istio.io/inject: 'true'")), some_string("{ pre_stop = \"5s\" }"));
     let waits = "linkerd.io/inject: enabled, config.alpha.linkerd.io/proxy-wait-before-exit-seconds: '20'";
     assert_eq!(beside(&marked(waits)), some_string("{ pre_stop = \"20s\" }"));
-    // The namespace label enables injection for all pods, and a pod's annotation overrides it.
-    let space = "---\napiVersion: v1\nkind: Namespace\nmetadata: {name: default, labels: {istio-injection: enabled}}\n";
-    assert_eq!(beside(&(marked("") + space)), some_string("{ pre_stop = \"5s\" }"));
-    assert_eq!(beside(&(marked("sidecar.istio.io/inject: 'false'") + space)), None);
+    // This Namespace label enables Istio sidecar injection for all pods, unless a pod's annotation disables it.
+    let namespace =
+        "---\napiVersion: v1\nkind: Namespace\nmetadata: {name: default, labels: {istio-injection: enabled}}\n";
+    assert_eq!(beside(&(marked("") + namespace)), some_string("{ pre_stop = \"5s\" }"));
+    assert_eq!(beside(&(marked("sidecar.istio.io/inject: 'false'") + namespace)), None);
     let node = "---\napiVersion: v1\nkind: Node\nmetadata: {name: a}\nstatus: {nodeInfo: {kubeletVersion: v1.33.4}}\n";
-    assert_eq!(beside(&(marked("") + space + node)), some_string("{ native = true }"));
+    assert_eq!(beside(&(marked("") + namespace + node)), some_string("{ native = true }"));
     let live = "containers: [{name: web}, {name: linkerd-proxy}]";
     assert_eq!(
         (
@@ -122,7 +107,7 @@ fn service_mesh_proxy_is_imported_as_a_sidecar() {
         (some_string("{}"), false)
     );
     let native = "containers: [{name: web}], initContainers: [{name: istio-proxy, restartPolicy: Always}]";
-    assert_eq!(imported_value_for_pod_spec(native, "sidecar"), some_string("{ native = true }"));
+    assert_pod_spec_gives(native, "sidecar", "{ native = true }");
     assert_eq!(imported_value_for_pod_spec("containers: [{name: istio-proxy}]", "sidecar"), None, "a gateway");
 }
 
@@ -133,31 +118,22 @@ fn anti_affinity_and_topology_spread_constraints_are_imported() {
             "affinity: {{podAntiAffinity: {{requiredDuringSchedulingIgnoredDuringExecution: [{{topologyKey: {key}, labelSelector: {{matchLabels: {{app: {label}}}}}}}]}}}}"
         )
     };
-    assert_eq!(
-        imported_value_for_pod_spec(&anti("kubernetes.io/hostname", "web"), "spread"),
-        some_string("\"one-per-host\"")
-    );
-    assert_eq!(
-        imported_value_for_pod_spec(&anti("topology.kubernetes.io/zone", "web"), "pod_anti_affinity"),
-        some_string("[{ apps = [\"web\"], topology = \"topology.kubernetes.io/zone\" }]")
+    assert_pod_spec_gives(&anti("kubernetes.io/hostname", "web"), "spread", "\"one-per-host\"");
+    assert_pod_spec_gives(
+        &anti("topology.kubernetes.io/zone", "web"),
+        "pod_anti_affinity",
+        "[{ apps = [\"web\"], topology = \"topology.kubernetes.io/zone\" }]",
     );
     assert!(lists_field_as_unsupported(
         &import_yaml_text(&deployment_yaml(&anti("kubernetes.io/hostname", "cache"), "")),
         "podAntiAffinity"
     ));
     let even = "topologySpreadConstraints: [{maxSkew: 2, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: DoNotSchedule, labelSelector: {matchLabels: {app: web}}}]";
-    assert_eq!(
-        (imported_value_for_pod_spec(even, "spread"), imported_value_for_pod_spec(even, "max_skew")),
-        (some_string("\"hosts\""), some_string("2"))
-    );
+    assert_pod_spec_gives(even, "spread", "\"hosts\"");
+    assert_pod_spec_gives(even, "max_skew", "2");
     let honours = even.replace("maxSkew: 2", "maxSkew: 2, nodeTaintsPolicy: Honor");
-    assert_eq!(
-        (
-            imported_value_for_pod_spec(even, "node_taints_policy"),
-            imported_value_for_pod_spec(&honours, "node_taints_policy")
-        ),
-        (None, some_string("\"Honor\""))
-    );
+    assert_pod_spec_gives(even, "node_taints_policy", "unset");
+    assert_pod_spec_gives(&honours, "node_taints_policy", "\"Honor\"");
 }
 
 #[test]
@@ -174,43 +150,33 @@ fn volumes_restrict_pods_to_a_zone_to_a_node_or_not_at_all() {
     assert_eq!(volume(pod.clone() + &claim("ReadWriteMany", "efs")), some_string("\"none\""));
     assert_eq!(volume(pod.clone() + &claim("ReadWriteOnce", "local") + class), some_string("{ binds = \"node\" }"));
     let templates = "  volumeClaimTemplates: [{metadata: {name: d}, spec: {accessModes: [ReadWriteOnce]}}]\n";
-    assert_eq!(imported_value_for_workload("StatefulSet", templates, "volume"), some_string("{}"));
-    assert_eq!(imported_value_for_pod_spec("volumes: [{name: tmp, emptyDir: {}}]", "local_data"), some_string("true"));
+    assert_web_value(&workload_yaml("StatefulSet", "", templates), "volume", "{}");
+    assert_pod_spec_gives("volumes: [{name: tmp, emptyDir: {}}]", "local_data", "true");
 }
 
 #[test]
 fn update_strategy_priority_and_host_ports_are_imported() {
     let rolling = "  strategy: {rollingUpdate: {maxSurge: 0, maxUnavailable: 25%}}\n  minReadySeconds: 5\n";
-    assert_eq!(
-        imported_value_for_workload("Deployment", rolling, "rollout"),
-        some_string("{ max_surge = 0, max_unavailable = \"25%\", min_ready = \"5s\" }")
+    assert_web_value(
+        &workload_yaml("Deployment", "", rolling),
+        "rollout",
+        "{ max_surge = 0, max_unavailable = \"25%\", min_ready = \"5s\" }",
     );
-    assert_eq!(
-        imported_value_for_workload("Deployment", "  strategy: {type: Recreate}\n", "rollout"),
-        some_string("{ type = \"Recreate\" }")
+    assert_web_value(
+        &workload_yaml("Deployment", "", "  strategy: {type: Recreate}\n"),
+        "rollout",
+        "{ type = \"Recreate\" }",
     );
-    assert_eq!(
-        imported_value_for_workload("StatefulSet", "  podManagementPolicy: Parallel\n", "pod_management"),
-        some_string("\"Parallel\"")
+    assert_web_value(
+        &workload_yaml("StatefulSet", "", "  podManagementPolicy: Parallel\n"),
+        "pod_management",
+        "\"Parallel\"",
     );
-    assert_eq!(
-        imported_value_for_pod_spec("priorityClassName: system-cluster-critical", "critical"),
-        some_string("true")
-    );
+    assert_pod_spec_gives("priorityClassName: system-cluster-critical", "critical", "true");
     let class = "---\napiVersion: scheduling.k8s.io/v1\nkind: PriorityClass\nmetadata: {name: high}\nvalue: 1000\n";
-    assert_eq!(
-        scenario_value(
-            &import_yaml_text(&(deployment_yaml("priorityClassName: high", "") + class)),
-            "[app.web]",
-            "priority"
-        ),
-        some_string("1000")
-    );
-    assert_eq!(imported_value_for_pod_spec("hostNetwork: true", "host_network"), some_string("true"));
-    assert_eq!(
-        imported_value_for_pod_spec("containers: [{name: a, ports: [{containerPort: 80, hostPort: 80}]}]", "host_port"),
-        some_string("true")
-    );
+    assert_web_value(&(deployment_yaml("priorityClassName: high", "") + class), "priority", "1000");
+    assert_pod_spec_gives("hostNetwork: true", "host_network", "true");
+    assert_pod_spec_gives("containers: [{name: a, ports: [{containerPort: 80, hostPort: 80}]}]", "host_port", "true");
 }
 
 #[test]
@@ -260,7 +226,7 @@ fn hpa_v1_and_v2_set_the_cpu_target_and_the_replicas() {
         );
         assert_eq!(scenario_value(&found, "[app.web]", "replicas"), Some("2".to_owned()));
     }
-    // Pods without CPU requests cannot be scaled on CPU utilization.
+    // An HPA cannot scale on CPU utilization if the pods have no CPU requests, so the import lists it as not simulated.
     assert!(lists_field_as_unsupported(
         &import_yaml_text(&(deployment_yaml("", "") + &hpa("v2", new))),
         "HorizontalPodAutoscaler"
@@ -299,14 +265,14 @@ fn pods_without_a_workload_are_grouped_by_owner_or_imported_as_bare_pods() {
         + &pod("a-1", owned, "")
         + &pod("alone", "", "")
         + &pod("over", "", "status: {phase: Succeeded}\n");
-    let found = import_yaml_text(&files);
-    assert_eq!(scenario_value(&found, "[app.okewls]", "replicas"), some_string("2"));
-    assert_eq!(scenario_value(&found, "[app.okewls]", "kind"), some_string("\"StatefulSet\""));
-    assert_eq!(scenario_value(&found, "[app.alone]", "kind"), some_string("\"Pod\""));
-    assert_eq!(scenario_value(&found, "[app.over]", "replicas"), None);
-    // A pod that an imported workload selects belongs to that workload.
-    let found = import_yaml_text(&(deployment_yaml("", "") + &pod("web", "", "")));
-    assert_eq!(found.apps, 1);
+    let imported = import_yaml_text(&files);
+    assert_eq!(scenario_value(&imported, "[app.okewls]", "replicas"), some_string("2"));
+    assert_eq!(scenario_value(&imported, "[app.okewls]", "kind"), some_string("\"StatefulSet\""));
+    assert_eq!(scenario_value(&imported, "[app.alone]", "kind"), some_string("\"Pod\""));
+    assert_eq!(scenario_value(&imported, "[app.over]", "replicas"), None);
+    // A Pod that matches the selector of an imported Deployment is not imported as a workload of its own.
+    let imported = import_yaml_text(&(deployment_yaml("", "") + &pod("web", "", "")));
+    assert_eq!(imported.apps, 1);
 }
 
 #[test]
@@ -323,10 +289,10 @@ fn unsupported_fields_are_listed_unless_they_have_default_values() {
     }
     let headless = import_yaml_text(&(deployment_yaml("", "") + &service_yaml(", clusterIP: None")));
     assert!(lists_field_as_unsupported(&headless, "clusterIP"));
-    // Fields with their default values are not reported.
-    let usual = import_yaml_text(
+    // Unsupported fields are not reported if they have their Kubernetes default values.
+    let with_defaults = import_yaml_text(
         &(deployment_yaml("schedulerName: default-scheduler", "")
             + &service_yaml(", internalTrafficPolicy: Cluster, sessionAffinity: None")),
     );
-    assert_eq!(usual.counts.lost, 0, "{}", usual.scenario);
+    assert_eq!(with_defaults.counts.lost, 0, "{}", with_defaults.scenario);
 }

@@ -17,17 +17,8 @@ mod traffic;
 
 use rollproof::import::{Imported, InputFiles, ObjectFilter, Options, import};
 
-/// Imports a YAML text with the default options, and panics on an error.
-fn import_yaml_text(text: &str) -> Imported {
-    import_with_options(text, &Options::default())
-}
+use crate::common::{flow_style_manifest, import_with_options, import_yaml_text};
 
-fn import_with_options(text: &str, options: &Options) -> Imported {
-    let files = InputFiles::of_text("all.yaml", text).unwrap_or_else(|error| panic!("{error}\n{text}"));
-    import(&files, options).unwrap_or_else(|error| panic!("{error}\n{text}"))
-}
-
-/// A `key = value` line of an imported scenario.
 struct ScenarioRow {
     /// The header of the line's table. Empty for the top-level table.
     header: String,
@@ -37,7 +28,8 @@ struct ScenarioRow {
     is_assumed: bool,
 }
 
-/// Returns the scenario's values that have an origin comment, either after the value or on the line above it.
+/// Parses the settings of an imported scenario's TOML. Returns those with a comment, after or above them, that says
+/// whether the value was read, assumed or set by an option.
 fn scenario_rows(imported: &Imported) -> Vec<ScenarioRow> {
     const ORIGINS: [&str; 3] = ["# read ", "# assumed: ", "# set by "];
     let (mut rows, mut header, mut previous) = (Vec::new(), "", "");
@@ -47,7 +39,7 @@ fn scenario_rows(imported: &Imported) -> Vec<ScenarioRow> {
             header = line;
         } else if let Some((key, start)) = line.split_once(" = ").filter(|_| !line.starts_with('#')) {
             let mut text = start.to_owned();
-            // A long array continues on the following lines.
+            // Append the continuation lines of a multi-line TOML array.
             while let Some(more) = lines.next_if(|next| next.starts_with([' ', ']'])) {
                 text = text + "\n" + more;
             }
@@ -60,7 +52,8 @@ fn scenario_rows(imported: &Imported) -> Vec<ScenarioRow> {
         }
         previous = line;
     }
-    // Without this check, a row that the parser missed would pass for a key that is not set.
+    // Compare the parsed rows with the import's own counts. Otherwise, a row that this parser missed would look like a
+    // key that is not set.
     let assumed = rows.iter().filter(|row| row.is_assumed).count();
     let (counts, text) = (imported.counts, &imported.scenario);
     assert_eq!(
@@ -80,17 +73,11 @@ fn imported_web_value(manifests: &str, key: &str) -> String {
     scenario_value(&import_yaml_text(manifests), "[app.web]", key).unwrap_or_else(|| "unset".to_owned())
 }
 
-/// A document in flow style; `other_fields` holds its other top-level fields.
-fn flow_style_manifest(api_version: &str, kind: &str, metadata: &str, other_fields: &str) -> String {
-    format!("---\n{{apiVersion: {api_version}, kind: {kind}, metadata: {{{metadata}}}, {other_fields}}}\n")
-}
-
-/// Whether a key of `[app.web]` has an assumed value.
+/// Whether the import assumed the value of `key` for the workload `web`, instead of reading it from the manifests.
 fn is_web_key_assumed(imported: &Imported, key: &str) -> bool {
     scenario_rows(imported).iter().any(|row| row.header == "[app.web]" && row.key == key && row.is_assumed)
 }
 
-/// Whether a field is listed as not simulated.
 fn lists_field_as_unsupported(imported: &Imported, field: &str) -> bool {
     // Each comment has the form `# not simulated: FIELD (FILE:LINE): REASON`.
     let mut comments = imported.scenario.lines().filter_map(|line| line.strip_prefix("# not simulated: "));
@@ -115,4 +102,26 @@ fn workload_yaml(kind: &str, pod_spec: &str, spec: &str) -> String {
 /// Returns the manifest of a Service that selects `web`, with these extra fields in its `spec`.
 fn service_yaml(spec: &str) -> String {
     format!("---\napiVersion: v1\nkind: Service\nmetadata: {{name: web}}\nspec: {{selector: {{app: web}}{spec}}}\n")
+}
+
+/// Returns the ids of the input that the import could not simulate, and asserts that the scenario lists each.
+fn gap_ids(imported: &Imported) -> Vec<String> {
+    let json = imported.json();
+    let gaps = json["gaps"].as_array().unwrap().iter();
+    let ids: Vec<String> = gaps.map(|gap| gap["id"].as_str().unwrap().to_owned()).collect();
+    assert_eq!(imported.scenario.matches("\n[[gap]]\n").count(), ids.len());
+    assert!(ids.iter().all(|id| imported.scenario.contains(&format!("id = \"{id}\""))), "{}", imported.scenario);
+    ids
+}
+
+/// Imports `manifests`, and asserts the ids of exactly the input that could not be simulated.
+#[track_caller]
+fn assert_unsimulated(manifests: &str, expected_ids: &[&str]) {
+    assert_eq!(gap_ids(&import_yaml_text(manifests)), expected_ids, "{manifests}");
+}
+
+/// Imports `manifests`, and asserts the TOML value of `key` for the workload `web` (`unset` if it is absent).
+#[track_caller]
+fn assert_web_value(manifests: &str, key: &str, expected: &str) {
+    assert_eq!(imported_web_value(manifests, key), expected, "{key} of:\n{manifests}");
 }

@@ -1,15 +1,14 @@
 //! Each test patches small manifests, and checks the written files and the scenario of the patched objects.
 
 use std::sync::LazyLock;
-use std::sync::atomic::AtomicBool;
 
 use rollproof::Scenario;
 use rollproof::import::{Imported, InputFiles, Options, import};
 use rollproof::prove::advise::{Advice, AdviseOptions, AdvisedChange, SeedResults, advise};
 use rollproof::prove::patch::Patch;
-use rollproof::prove::{ExecOptions, NoJournal};
 
 use super::{flow_style_manifest, scenario_value};
+use crate::common::exec_options;
 
 const WEB_CONTAINER_YAML: &str = "{name: web, image: shop/web, ports: [{name: http, containerPort: 8080}]}";
 const CLUSTER_IP_SPEC_YAML: &str = "ports: [{port: 80, targetPort: http}]";
@@ -30,7 +29,6 @@ fn service_manifest(metadata: &str, spec: &str) -> String {
     )
 }
 
-/// The Deployment `web` with these containers, and its Service.
 fn web_manifests_with_containers(containers: &str) -> String {
     deployment_manifest("web", "", &format!("containers: [{containers}]")) + &service_manifest("", CLUSTER_IP_SPEC_YAML)
 }
@@ -46,7 +44,7 @@ struct PatchResult {
     imported: Imported,
 }
 
-/// A one-node cluster that is upgraded from Kubernetes 1.`minor`. A patch takes only the version from its scenario.
+/// A one-node scenario that upgrades from Kubernetes 1.`minor`. A manifest patch depends only on that version.
 fn scenario_at_minor_version(minor: u16) -> Scenario {
     let text = format!(
         "schema = 1\ncluster.version = {{ from = '1.{minor}.0', to = '1.{}.0' }}\nstrategy.name = 'kubeadm'\n\
@@ -56,14 +54,11 @@ fn scenario_at_minor_version(minor: u16) -> Scenario {
     Scenario::from_toml(&text).unwrap()
 }
 
-/// Advice whose changes the tests replace. Only `advise` can construct the type.
+/// A real `Advice`, in which the tests put their own suggested changes. Only `advise` can construct the type.
 static BASE_ADVICE: LazyLock<Advice> = LazyLock::new(|| {
-    let stop = AtomicBool::new(false);
-    let mut work =
-        ExecOptions { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
     let mut question = AdviseOptions::default();
     question.seeds = 1;
-    advise(&scenario_at_minor_version(33), &question, &mut work).unwrap()
+    advise(&scenario_at_minor_version(33), &question, &mut exec_options(1)).unwrap()
 });
 
 fn patch_for_minor_version(minor: u16, manifests: &str, assignments: &[&str]) -> PatchResult {
@@ -108,12 +103,17 @@ impl PatchResult {
         self.object_files().into_iter().map(|(name, _)| name).collect()
     }
 
-    /// Returns the value of a key of `[app.web]` after the patch.
+    /// Returns the value of `key` for the workload `web`, as imported from the patched manifests, or `unset`.
     fn patched_web_setting(&self, key: &str) -> String {
         scenario_value(&self.imported, "[app.web]", key).unwrap_or_else(|| "unset".to_owned())
     }
 
-    /// Returns the manual instruction for the only request, and asserts that nothing was patched.
+    #[track_caller]
+    fn assert_web_setting(&self, key: &str, expected: &str) {
+        assert_eq!(self.patched_web_setting(key), expected, "{key}");
+    }
+
+    /// Asserts that the one advised change could not be patched, and returns the instruction for making it manually.
     fn manual_instruction(&self) -> &str {
         let ([manual], [], []) = (&self.patch.manual[..], &self.patch.included[..], &self.object_files()[..]) else {
             panic!("{:#?}", self.patch)
@@ -155,7 +155,8 @@ spec:
                 seconds: 60
 ";
     assert_eq!(patch.object_files()[0].1, expected);
-    assert_eq!([patch.patched_web_setting("pre_stop"), patch.patched_web_setting("grace")], ["\"60s\"", "\"65s\""]);
+    patch.assert_web_setting("pre_stop", "\"60s\"");
+    patch.assert_web_setting("grace", "\"65s\"");
 }
 
 #[test]
@@ -240,7 +241,7 @@ fn a_readiness_probe_reuses_a_health_endpoint_and_never_probes_udp() {
     );
     let reused = patch_manifests(&live, &["readiness={period='2s'}"]);
     assert!(reused.file_text("deployment-web.yaml").contains("httpGet:\n              path: /healthz\n"));
-    assert_eq!(reused.patched_web_setting("readiness"), "{ period = \"2s\" }");
+    reused.assert_web_setting("readiness", "{ period = \"2s\" }");
     let tcp = patch_manifests(&web_manifests_with_containers(WEB_CONTAINER_YAML), &["readiness={}"]);
     assert!(
         tcp.file_text("deployment-web.yaml").contains("tcpSocket:\n              port: http\n")
@@ -261,7 +262,7 @@ fn startup_probe_copies_the_liveness_check_unless_it_may_contain_a_credential() 
     };
     let patch = of("ping, '6379'");
     assert!(patch.file_text("deployment-web.yaml").contains("- ping\n                - \"6379\"\n"));
-    assert_eq!(patch.patched_web_setting("startup"), "{ period = \"5s\", failure_threshold = 24 }");
+    patch.assert_web_setting("startup", "{ period = \"5s\", failure_threshold = 24 }");
     assert!(of("ping, --password=hunter2").manual_instruction().contains("credential"));
 }
 
@@ -320,7 +321,7 @@ fn under_an_autoscaler_the_minimum_is_raised_instead_of_the_replicas() {
     let patch =
         patch_manifests(&(web_manifests_with_containers(WEB_CONTAINER_YAML) + &hpa), &["replicas=2", "hpa.min=2"]);
     assert_eq!(patch.file_names(), ["hpa-web.yaml"]);
-    assert_eq!(patch.patched_web_setting("replicas"), "2");
+    patch.assert_web_setting("replicas", "2");
     assert!(patch.file_text("hpa-web.yaml").ends_with("spec:\n  minReplicas: 2\n  maxReplicas: 2\n"));
     let keda = flow_style_manifest("keda.sh/v1alpha1", "ScaledObject", "name: web", &format!("spec: {{{target}}}"));
     let patch = patch_manifests(&(web_manifests_with_containers(WEB_CONTAINER_YAML) + &keda), &["replicas=2"]);
@@ -336,21 +337,15 @@ fn replicas_added_to_a_healthy_live_workload_are_not_imported_as_missing_pods() 
             .replacen("spec: {", status, 1)
             .replace("Deployment", kind);
         let patch = patch_manifests(&live, &["replicas=2"]);
-        assert_eq!(
-            [patch.patched_web_setting("replicas"), patch.patched_web_setting("pods")],
-            ["2", "unset"],
-            "{kind}"
-        );
+        patch.assert_web_setting("replicas", "2");
+        patch.assert_web_setting("pods", "unset");
         let target = format!("spec: {{scaleTargetRef: {{kind: {kind}, name: web}}, maxReplicas: 5}}");
         let scaled = patch_manifests(
             &(live + &flow_style_manifest("autoscaling/v2", "HorizontalPodAutoscaler", "name: web", &target)),
             &["replicas=2"],
         );
-        assert_eq!(
-            [scaled.patched_web_setting("replicas"), scaled.patched_web_setting("pods")],
-            ["2", "unset"],
-            "{kind}"
-        );
+        scaled.assert_web_setting("replicas", "2");
+        scaled.assert_web_setting("pods", "unset");
     }
 }
 
@@ -369,16 +364,11 @@ fn spread_patch_uses_only_fields_the_cluster_supports_and_keeps_other_constraint
         );
         let patch = patch_manifests(&deployment_manifest("web", "", &soft), &["spread='hosts'"]);
         assert!(patch.file_text("deployment-web.yaml").contains(operation), "{key}");
-        assert_eq!(
-            [patch.patched_web_setting("spread"), patch.patched_web_setting("node_taints_policy")],
-            ["\"hosts\"", "\"Honor\""]
-        );
+        patch.assert_web_setting("spread", "\"hosts\"");
+        patch.assert_web_setting("node_taints_policy", "\"Honor\"");
     }
-    assert_eq!(
-        patch_manifests(&web_manifests_with_containers(WEB_CONTAINER_YAML), &["spread='one-per-host'"])
-            .patched_web_setting("spread"),
-        "\"one-per-host\""
-    );
+    patch_manifests(&web_manifests_with_containers(WEB_CONTAINER_YAML), &["spread='one-per-host'"])
+        .assert_web_setting("spread", "\"one-per-host\"");
 }
 
 #[test]
@@ -392,13 +382,8 @@ fn load_balancer_settings_go_to_the_service_and_the_namespace() {
     let classic = behind(&format!("{aws}internal: 'true'"), "externalTrafficPolicy: Local, ");
     let patch =
         patch_manifests(&classic, &["load_balancer.draining='60s'", "load_balancer.external_traffic_policy='Cluster'"]);
-    assert_eq!(
-        [
-            patch.patched_web_setting("load_balancer.draining"),
-            patch.patched_web_setting("load_balancer.external_traffic_policy")
-        ],
-        ["\"60s\"", "unset"]
-    );
+    patch.assert_web_setting("load_balancer.draining", "\"60s\"");
+    patch.assert_web_setting("load_balancer.external_traffic_policy", "unset");
     assert!(patch.patch.restarts.is_empty() && !patch.file_text("service-web.yaml").contains("null"));
 
     let nlb = behind(&format!("{aws}type: nlb-ip, {aws}target-group-attributes: stickiness.enabled=true"), "");
@@ -411,21 +396,15 @@ fn load_balancer_settings_go_to_the_service_and_the_namespace() {
     let gate = ["load_balancer.readiness_gate=true"];
     assert!(patch_manifests(&nlb, &gate).manual_instruction().contains("kubectl label namespace"));
     let namespace = flow_style_manifest("v1", "Namespace", "name: default", "spec: {}");
-    assert_eq!(patch_manifests(&(nlb + &namespace), &gate).patched_web_setting("load_balancer.readiness_gate"), "true");
+    patch_manifests(&(nlb + &namespace), &gate).assert_web_setting("load_balancer.readiness_gate", "true");
 }
 
 #[test]
 fn an_injected_proxy_is_configured_with_annotations() {
     for mark in ["sidecar.istio.io/inject: 'true'", "linkerd.io/inject: enabled"] {
         let meshed = deployment_manifest("web", mark, &format!("containers: [{WEB_CONTAINER_YAML}]"));
-        assert_eq!(
-            patch_manifests(&meshed, &["sidecar.native=true"]).patched_web_setting("sidecar"),
-            "{ native = true }"
-        );
-        assert_eq!(
-            patch_manifests(&meshed, &["sidecar.pre_stop='20s'"]).patched_web_setting("sidecar"),
-            "{ pre_stop = \"20s\" }"
-        );
+        patch_manifests(&meshed, &["sidecar.native=true"]).assert_web_setting("sidecar", "{ native = true }");
+        patch_manifests(&meshed, &["sidecar.pre_stop='20s'"]).assert_web_setting("sidecar", "{ pre_stop = \"20s\" }");
     }
 }
 
@@ -444,7 +423,7 @@ fn operator_and_helm_managed_objects_get_a_note_on_where_to_make_the_change() {
     assert!(with("ownerReferences: [{kind: Grafana, name: main}]").manual_instruction().contains("in Grafana main"));
     let helm = with("labels: {app.kubernetes.io/managed-by: Helm}");
     assert!(helm.has_note_containing("chart's values") && helm.patched_web_setting("replicas") == "2");
-    // A key that matches no Kubernetes field gets the general instruction for that key.
+    // `on_sigterm` is not a manifest field, so the user gets an instruction for a manual change instead of a patch.
     assert_eq!(
         patch_manifests(&web_manifests_with_containers(WEB_CONTAINER_YAML), &["on_sigterm=\"drain\""])
             .manual_instruction(),

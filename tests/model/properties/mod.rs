@@ -2,7 +2,6 @@
 
 mod plans;
 
-use crate::common::{assert_conserved, finished};
 use plans::{RandomScenario, any_scenario};
 use proptest::prelude::*;
 use rollproof::observe::trace::Trace;
@@ -13,10 +12,11 @@ use rollproof::sim::{self, FinishedRun, RunError, RunOptions};
 use rollproof::strategy::{CATALOG, TargetVersionUse};
 use rollproof::world::fact::Fact;
 
+use crate::common::{assert_conserved, parse, run};
+
 /// An upper bound on the events of these small scenarios in six simulated hours, excluding traffic.
 const MAX_EVENTS_WITHOUT_TRAFFIC: u64 = 300_000;
 
-/// An upper bound on the events of one request attempt in per-request mode.
 const EVENTS_PER_ATTEMPT_MAX: u64 = 8;
 
 /// 64 cases with a fixed seed, unless `PROPTEST_CASES` or `PROPTEST_RNG_SEED` is set. Failures are not written to the
@@ -29,10 +29,7 @@ fn fixed_seed_config() -> ProptestConfig {
 }
 
 fn parse_scenario(text: &str) -> Scenario {
-    match scenario::parse("random.toml", text, &[], None) {
-        Ok(scenario) => scenario,
-        Err(refused) => panic!("{refused}\n{text}"),
-    }
+    parse("random.toml", text, &[])
 }
 
 /// Runs one seed with a trace. Returns `None` if the cluster never becomes healthy, as when the pods do not fit.
@@ -153,7 +150,6 @@ fn assert_upgraded(scenario: &Scenario, trace: &Trace) {
     }
 }
 
-/// The parts of an outcome that do not concern requests.
 fn cluster_side_of_outcome(outcome: &Outcome) -> impl PartialEq + std::fmt::Debug + use<> {
     let outcome = outcome.clone();
     let upgrade = (outcome.upgrade.result, outcome.upgrade.seconds, outcome.upgrade.blocker, outcome.upgrade.steps);
@@ -182,11 +178,12 @@ proptest! {
         assert_trace_is_ordered(&outcome, &trace);
         // Check node versions only for strategies that upgrade every node. A custom plan may skip a node group, and
         // some strategies upgrade nothing.
-        let upgrades = CATALOG.iter().any(|tool| tool.entry.name == outcome.strategy && tool.target == TargetVersionUse::Needed);
-        if upgrades && outcome.upgrade.result == UpgradeResult::Completed {
+        let upgrades_all_nodes =
+            CATALOG.iter().any(|tool| tool.entry.name == outcome.strategy && tool.target == TargetVersionUse::Needed);
+        if upgrades_all_nodes && outcome.upgrade.result == UpgradeResult::Completed {
             assert_upgraded(&scenario, &trace);
         }
-        let again = finished(&scenario, seed, false).outcome;
+        let again = run(&scenario, seed);
         prop_assert_eq!((&again.digest, again.events), (&outcome.digest, outcome.events));
         prop_assert_eq!(&again.requests, &outcome.requests);
     }
@@ -244,13 +241,12 @@ proptest! {
         prop_assume!(pair.is_some());
         let Some((without, with)) = pair else { unreachable!("assumed") };
         prop_assert_eq!(cluster_side_of_outcome(&without), cluster_side_of_outcome(&with));
-        // Only per-request mode distinguishes requests that are in flight at the end from those that the client
-        // abandoned, so neither count is compared.
-        let seen = |outcome: &Outcome| {
+        // Compare the request counts, except in-flight and abandoned ones, which only per-request mode tells apart.
+        let request_counts = |outcome: &Outcome| {
             let Requests { sent, lost, exposed_s, by_cause, .. } = outcome.requests.clone();
             (sent, lost, exposed_s, by_cause)
         };
-        prop_assert_eq!(seen(&without), seen(&with));
+        prop_assert_eq!(request_counts(&without), request_counts(&with));
     }
 
     #[test]
@@ -271,10 +267,10 @@ proptest! {
         let before = try_run(&parse_scenario(&plan.toml()), seed);
         prop_assume!(before.is_some());
         let Some(FinishedRun { outcome: before, .. }) = before else { unreachable!("assumed") };
-        // After the upgrade, the run waits for workloads to recover, possibly until the time limit.
-        let ended = before.sim_seconds < plan.horizon_s();
-        if ended && before.reasons.iter().all(|reason| reason.law != "limit") {
-            let after = finished(&parse_scenario(&plan.with_a_longer_horizon().toml()), seed, false).outcome;
+        // Skip a run that lasted until its time limit, as one can while it waits for workloads after the upgrade.
+        let ended_early = before.sim_seconds < plan.horizon_s();
+        if ended_early && before.reasons.iter().all(|reason| reason.law != "limit") {
+            let after = run(&parse_scenario(&plan.with_a_longer_horizon().toml()), seed);
             prop_assert_eq!((&before.digest, before.events), (&after.digest, after.events));
         }
     }

@@ -2,21 +2,22 @@
 
 use rollproof::scenario;
 
-use super::{load_with_strategy, path, run, simulate, strategy_names};
+use super::{path, strategy_names};
+use crate::common::{finished, load_with_strategy, run};
 
 #[test]
 fn same_seed_gives_the_same_trace_with_every_strategy() {
     for name in strategy_names() {
         let scenario = load_with_strategy("book-ch18", name, &[]);
-        let (one, other) = (simulate(&scenario, 7, true), simulate(&scenario, 7, true));
+        let (one, other) = (finished(&scenario, 7, true), finished(&scenario, 7, true));
         assert_eq!(one.outcome.digest, other.outcome.digest, "{name}");
         assert_eq!(one.trace.map(|trace| trace.records), other.trace.map(|trace| trace.records), "{name}");
         assert_eq!(run(&scenario, 7).digest, one.outcome.digest, "{name}: kept or not");
     }
 }
 
-/// When the last control-plane health check of `own-plan` passes, in seconds, with the polling interval
-/// `interval_setting`.
+/// Runs `scenarios/own-plan.toml` with the polling interval `interval_setting`, and returns when its last control-plane
+/// health check passes, in seconds.
 fn last_health_check_end_secs(interval_setting: &str, start: &str) -> f64 {
     let text =
         std::fs::read_to_string(path("own-plan")).expect("it is shipped").replace("every = \"15s\"", interval_setting);
@@ -32,8 +33,9 @@ fn polling_delays_each_health_check_by_less_than_one_interval() {
     let quick = last_health_check_end_secs("every = \"1s\"", "1m");
     for (period, every) in [(7.0, "every = \"7s\""), (15.0, "every = \"15s\""), (40.0, "every = \"40s\"")] {
         let slow = last_health_check_end_secs(every, "1m");
-        // Each of the three health checks needs two successes, and every failure restarts its polling interval.
-        let moved = slow - quick;
-        assert!((0.0..3.0 * period).contains(&moved), "{every}: {slow} s and {quick} s");
+        // Each of the three control-plane health checks needs two successes, and a failure restarts its polling
+        // interval. Slower polling delays each check by less than one interval.
+        let delay = slow - quick;
+        assert!((0.0..3.0 * period).contains(&delay), "{every}: {slow} s and {quick} s");
     }
 }

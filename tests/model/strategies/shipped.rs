@@ -9,14 +9,14 @@ use std::path::PathBuf;
 use rollproof::sim::outcome::Verdict;
 use rollproof::strategy::CATALOG;
 
-use super::{load_shipped, run, violated_invariants};
+use super::violated_invariants;
+use crate::common::{load, repository_root, run};
 
 /// A strategy's name as it appears in scenario file names, with dashes instead of dots.
 fn strategy_file_name_prefix(strategy: &str) -> String {
     strategy.replace('.', "-")
 }
 
-/// What a scenario's opening comment expects.
 struct ExpectedResult {
     invariants_hold: bool,
     violated_invariants: BTreeSet<String>,
@@ -24,7 +24,7 @@ struct ExpectedResult {
 }
 
 fn scenarios_dir() -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("scenarios/strategies")
+    repository_root().join("scenarios/strategies")
 }
 
 fn scenario_names() -> Vec<String> {
@@ -52,10 +52,10 @@ fn each_strategy_has_a_best_case_and_a_worst_case_scenario() {
     for strategy in CATALOG.iter().map(|strategy| strategy.entry.name) {
         let is_shown = |end: &str| names.contains(&format!("{}-{end}", strategy_file_name_prefix(strategy)));
         match strategy {
-            // These strategies are not upgrade tools and need no such scenarios. Custom plans are covered by
-            // `scenarios/own-plan.toml`.
+            // These strategies model no specific upgrade tool, so they need no best-case or worst-case scenario.
+            // `scenarios/own-plan.toml` covers custom plans.
             "none" | "by-hand" | "kubectl-drain" | "plan" | "runbook" => {}
-            // `big-bang` has only a worst-case scenario.
+            // The `big-bang` strategy has a worst-case scenario but no best-case one.
             "big-bang" => assert!(is_shown("worst"), "{strategy}"),
             _ => assert!(is_shown("best") && is_shown("worst"), "{strategy}"),
         }
@@ -71,7 +71,7 @@ fn every_scenario_of_a_strategy_ends_as_its_comment_says() {
             claim.invariants_hold == claim.violated_invariants.is_empty(),
             "{name} expects neither `holds` nor `refuted (LAWS)`"
         );
-        let scenario = load_shipped(&format!("strategies/{name}"), &[]);
+        let scenario = load(&format!("strategies/{name}"), &[]);
         assert!(
             name.starts_with(&strategy_file_name_prefix(scenario.strategy.name())),
             "{name} is about {}",

@@ -60,6 +60,11 @@ impl HarnessConfig {
     fn with_delays(self, network: Span, fsync: Span) -> HarnessConfig {
         HarnessConfig { network_delay: Dist::Fixed(network), fsync_time: Dist::Fixed(fsync), ..self }
     }
+    fn build_and_run(self, seed: u64, until: Time) -> Harness {
+        let mut harness = self.build(seed);
+        harness.run_until(until);
+        harness
+    }
     fn build(self, seed: u64) -> Harness {
         let mut spec = small_spec();
         spec.timings.network = self.network_delay;
@@ -70,7 +75,7 @@ impl HarnessConfig {
         let new = if self.simulates_every_tick { Etcd::with_eager } else { Etcd::new };
         let etcd = new(&etcd_spec, self.member_count, &mut fake.ctx());
         let (notices, facts) = (Vec::new(), Vec::new());
-        let mut lab = Harness {
+        let mut harness = Harness {
             fake,
             etcd,
             version: self.version,
@@ -79,8 +84,8 @@ impl HarnessConfig {
             processed_events: 0,
             trace: None,
         };
-        lab.collect_outputs();
-        lab
+        harness.collect_outputs();
+        harness
     }
 }
 
