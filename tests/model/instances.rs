@@ -349,7 +349,8 @@ fn hpa_scales_up_immediately_and_down_after_five_minutes() {
     let all = scale_events(&trace);
     assert_eq!(all.iter().map(|(_, to)| *to).collect::<Vec<_>>(), [6, 8, 2], "{all:?}");
     assert!((315.0..331.0).contains(&all[0].0), "{all:?}");
-    assert!((all[1].0 - all[0].0 - 15.0).abs() < 1.0 || all[1].0 > all[0].0, "{all:?}");
+    let one_or_two_syncs = [15.0, 30.0].iter().any(|gap| (all[1].0 - all[0].0 - gap).abs() < 1.0);
+    assert!(one_or_two_syncs, "{all:?}");
     assert!((480.0 + 290.0..480.0 + 335.0).contains(&all[2].0), "{all:?}");
 }
 
