@@ -77,3 +77,10 @@ fn too_many_workloads_are_refused_with_one_message() {
     assert_eq!(refused.messages.len(), 1);
     assert!(refused.to_string().contains("25001 workloads, but the limit is 25000"), "{refused}");
 }
+
+#[test]
+fn a_pool_of_unknown_size_has_a_node_for_each_of_10_000_pods_with_a_host_port() {
+    let edge = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: edge}\nspec: {replicas: 10000, template: {spec: \
+                {containers: [{name: edge, ports: [{containerPort: 80, hostPort: 80}]}]}}}\n";
+    assert_eq!(scenario_value(&import_yaml_text(edge), "[[node_pool]]", "count").as_deref(), Some("10001"));
+}

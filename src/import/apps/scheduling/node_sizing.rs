@@ -9,6 +9,8 @@ use crate::import::output::tables::Sourced;
 /// The number of zones assumed for a node pool; an estimate for a regional cluster. Also the minimum node count when a
 /// pool's size is estimated.
 pub(crate) const ASSUMED_POOL_ZONE_COUNT: u32 = 3;
+/// The most nodes that resource requests alone give a pool of unknown size: twice what Kubernetes supports.
+const MAX_ESTIMATED_POOL_SIZE: u64 = 10_000;
 /// The scenario comment that marks a node size as estimated from the pods' requests.
 pub(crate) const ESTIMATED_NODE_SIZE_REASON: &str = "node size not found in the input; sized to fit the largest pods";
 pub(crate) const ESTIMATED_NODE_COUNT_REASON: &str =
@@ -82,7 +84,7 @@ pub(crate) fn estimate_node_pools(pools: &mut Vec<NodePool>, apps: &[App<'_>], c
             .max(nodes_needed(memory.total, memory_mib, memory.daemon_sets))
             .max(nodes_needed(pod_count, 110, 10));
         let min_count = ASSUMED_POOL_ZONE_COUNT.max(separate_nodes.unwrap_or(0) + 1);
-        let count = needed.div_ceil(untainted_pools).clamp(u64::from(min_count), 10_000) as u32;
+        let count = needed.div_ceil(untainted_pools).min(MAX_ESTIMATED_POOL_SIZE).max(min_count.into()) as u32;
         pool.count = Some(Sourced::assumed(count.max(pool.nodes.len() as u32), ESTIMATED_NODE_COUNT_REASON));
     }
 }
