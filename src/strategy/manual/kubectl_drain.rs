@@ -193,7 +193,7 @@ impl KubectlDrainActor {
                     Ok(()) => self.cordon_next_node(cordoned, remaining, turn),
                     Err(error) => {
                         let label = &turn.seen.instance(node).label;
-                        self.finish(Err(format!("unable to cordon node \"{label}\": {error:?}")), turn);
+                        self.finish(Err(format!("unable to cordon node \"{label}\": {}", error.name())), turn);
                     }
                 }
                 true
