@@ -209,7 +209,7 @@ impl<'a> Reader<'a> {
 
     fn dotted_path_of(&self, key: &str) -> String {
         let key = printed_key(key);
-        if self.path.is_empty() { key } else { format!("{}.{key}", self.path) }
+        if self.path.is_empty() { key } else { [&self.path, ".", &key].concat() }
     }
 }
 

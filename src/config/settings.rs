@@ -1,5 +1,8 @@
 //! Declarative settings. One declaration drives the typed reader here and the schema and manual in `manual.rs`.
 
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+
 use super::diagnostic::{Diagnostics, InputLocation};
 use super::item::Item;
 use super::printed::printed_value;
@@ -216,10 +219,15 @@ impl Setting {
     }
 
     fn default_setting_value(&self) -> SettingValue {
-        let (table, problems) = self.default_as_toml_table();
-        let mut reader = Reader::new(&table, &problems);
-        let read = self.kind.parse_value(&reader.optional(self.key));
-        reader.abandon();
+        thread_local! {
+            /// Parsed defaults, by setting key and default text. Every workload and node pool asks for the same ones.
+            static PARSED_DEFAULTS: RefCell<BTreeMap<[&'static str; 2], Table>> = RefCell::default();
+        }
+        let problems = Diagnostics::new();
+        let read = PARSED_DEFAULTS.with_borrow_mut(|parsed| {
+            let table = parsed.entry([self.key, self.default]).or_insert_with(|| self.default_as_toml_table().0);
+            self.kind.parse_value(&Item::new(table.get(self.key), table.place, String::new(), &problems))
+        });
         debug_assert!(read.is_some(), "the default of setting `{}` is invalid: {:?}", self.key, problems.sorted());
         SettingValue {
             parsed: read.unwrap_or_else(|| self.kind.fallback_value()),

@@ -151,6 +151,7 @@ impl<'a, 'r> ActorTurn<'a, 'r> {
     }
     /// Wakes the upgrade tool or controller when the cluster state `sight` changes: not at once, but at the next poll
     /// time of `poll`.
+    #[inline]
     pub fn poll(&mut self, poll: Poll, sight: WatchedState) {
         self.wait.polls.push((poll, sight));
     }

@@ -54,12 +54,14 @@ impl World {
     }
 
     /// Whether an upgrade tool's failed API request could succeed on retry even if the cluster does not change.
+    #[inline]
     pub fn may_answer(&mut self, client: ClientId) -> bool {
         self.api.may_answer(client, &ctx!(self))
     }
 
     /// Builds the view of the cluster that an upgrade tool or autoscaler sees. `api` and `static_pods` are the results
     /// of calling `reported`.
+    #[inline]
     pub fn view<'a>(&'a self, api: Result<(), ApiError>, static_pods: &'a [[StaticPod; 4]]) -> ReportedState<'a> {
         ReportedState {
             now: self.now,

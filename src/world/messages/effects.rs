@@ -172,10 +172,12 @@ impl Ctx<'_> {
         self.out.facts.push(fact);
     }
     /// Notifies other components, with no simulated delay.
+    #[inline]
     pub fn notify(&mut self, notice: Notice) {
         self.out.notices.push(notice);
     }
     /// Returns the deterministic random stream keyed by `purpose`, `name` and `ordinal`.
+    #[inline]
     pub fn draw(&self, purpose: Purpose, name: Name, ordinal: u64) -> Draw {
         self.draws.at(purpose as u16, name, ordinal)
     }

@@ -91,6 +91,7 @@ impl<I: Id, T: Clone> VersionedObjects<I, T> {
         Revision(self.current[id].written_revision.into())
     }
     /// The object's value as of revision `cursor`, or `None` if it did not exist yet.
+    #[inline]
     pub fn at(&self, id: I, cursor: Revision) -> Option<&T> {
         let slot = &self.current[id];
         if slot.written_revision <= revision_as_u32(cursor) {

@@ -37,6 +37,7 @@ impl ArrivalProcess {
     pub(super) fn rate_changed_at(&self, now: Time) -> bool {
         self.rate_since == now
     }
+    #[inline]
     pub(super) fn sample_request_count(&self, arrivals: Arrivals, from: Time, to: Time, draw: &mut Draw) -> u64 {
         match arrivals {
             Arrivals::Constant => self.arrival_count_before(to).saturating_sub(self.arrival_count_before(from)),

@@ -296,6 +296,7 @@ impl Backends {
     pub(super) fn is_powered_in_pool(&self, node: NodeId, pool: PoolId) -> bool {
         self.is_in_pool(node, pool) && self.nodes[node].host.powered
     }
+    #[inline]
     pub(super) fn is_node_reachable(&self, node: NodeId) -> bool {
         self.connected_nodes.contains(node)
     }

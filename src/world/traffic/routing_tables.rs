@@ -225,6 +225,7 @@ impl EndpointView {
 
 impl RoutingTables {
     /// Returns the endpoints in the node's kube-proxy rules for the workload, if they are tracked.
+    #[inline]
     pub(super) fn node_endpoint_view(&self, node: NodeId, app: AppId) -> Option<&EndpointView> {
         self.tracked_proxy_rules(node, app).map(|kept| &kept.view)
     }

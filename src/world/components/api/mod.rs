@@ -338,15 +338,14 @@ impl Api {
 
     /// Emits a trace event if the number of API servers in rotation, or the number of those that respond, has changed.
     fn trace_availability(&mut self, ctx: &mut Ctx<'_>) {
-        let candidates = match ctx.net.api_cut {
-            true => Vec::new(),
-            false => self.possible_connection_targets(ctx),
-        };
-        let answering = candidates.iter().filter(|master| self.is_responsive(**master, ctx)).count() as u32;
-        let counts = (answering, candidates.len() as u32);
-        if self.reported_server_counts != counts {
-            self.reported_server_counts = counts;
-            ctx.note(Fact::ApiServes { answering: counts.0, in_rotation: counts.1 });
+        let (mut answering, mut in_rotation) = (0, 0);
+        for master in self.possible_connection_targets(ctx).filter(|_| !ctx.net.api_cut) {
+            answering += u32::from(self.is_responsive(master, ctx));
+            in_rotation += 1;
+        }
+        if self.reported_server_counts != (answering, in_rotation) {
+            self.reported_server_counts = (answering, in_rotation);
+            ctx.note(Fact::ApiServes { answering, in_rotation });
         }
     }
 

@@ -45,29 +45,28 @@ pub(super) struct ApiLoadBalancer {
 impl ApiLoadBalancer {
     /// Returns the possible targets for a new connection: those in rotation, or all registered ones if none is and the
     /// load balancer fails open. With a virtual IP address, returns only its holder.
-    pub(super) fn candidate_servers(&self, spec: &ApiBalancerSpec) -> Vec<MasterId> {
-        if let BalancingPolicy::Held { preferred } = spec.balance {
-            return self.virtual_ip_holder(preferred).into_iter().collect();
-        }
-        let in_rotation = self.targets_in_rotation();
-        if in_rotation.is_empty() && spec.fail_open {
-            return self.backends.entries().filter(|(_, b)| b.registered).map(|(m, _)| m).collect();
-        }
-        in_rotation
+    pub(super) fn candidate_servers(&self, spec: &ApiBalancerSpec) -> impl Iterator<Item = MasterId> {
+        let holder = match spec.balance {
+            BalancingPolicy::Held { preferred } => Some(self.virtual_ip_holder(preferred)),
+            BalancingPolicy::Random | BalancingPolicy::RoundRobin => None,
+        };
+        let fails_open = spec.fail_open && self.targets_in_rotation().next().is_none();
+        self.backends.entries().filter_map(move |(master, backend)| {
+            let is_target = if fails_open { backend.registered } else { backend.in_rotation };
+            holder.map_or(is_target, |holder| holder == Some(master)).then_some(master)
+        })
     }
 
-    fn targets_in_rotation(&self) -> Vec<MasterId> {
-        self.backends.entries().filter(|(_, backend)| backend.in_rotation).map(|(master, _)| master).collect()
+    fn targets_in_rotation(&self) -> impl Iterator<Item = MasterId> {
+        self.backends.entries().filter(|(_, backend)| backend.in_rotation).map(|(master, _)| master)
     }
 
     /// Returns the control-plane node that holds the API's virtual IP address. If no node is healthy, the last holder
     /// keeps it.
     pub(super) fn virtual_ip_holder(&self, prefer_first: bool) -> Option<MasterId> {
-        let in_rotation = self.targets_in_rotation();
-        let first = in_rotation.first().copied().or(self.last_picked_server);
+        let first = self.targets_in_rotation().next().or(self.last_picked_server);
         match self.last_picked_server.filter(|_| !prefer_first) {
-            Some(last) if in_rotation.contains(&last) => Some(last),
-            Some(last) => in_rotation.into_iter().find(|master| *master > last).or(first),
+            Some(last) => self.targets_in_rotation().find(|master| *master >= last).or(first),
             None => first,
         }
     }
@@ -79,17 +78,15 @@ impl ApiLoadBalancer {
         already_tried: &[MasterId],
         make_rng: impl FnOnce() -> Draw,
     ) -> Option<MasterId> {
-        let mut candidates = self.candidate_servers(spec);
-        candidates.retain(|master| !already_tried.contains(master));
-        let first = *candidates.first()?;
+        let candidates = || self.candidate_servers(spec).filter(|master| !already_tried.contains(master));
+        let first = candidates().next()?;
         let pick = match (spec.balance, self.last_picked_server) {
             (BalancingPolicy::Held { .. }, _) => first,
-            (BalancingPolicy::Random, _) => candidates[make_rng().below(candidates.len() as u64) as usize],
             // With no previous pick, round-robin load balancing starts at a random API server.
-            (BalancingPolicy::RoundRobin, None) => candidates[make_rng().below(candidates.len() as u64) as usize],
-            (BalancingPolicy::RoundRobin, Some(last)) => {
-                *candidates.iter().find(|master| **master > last).unwrap_or(&first)
+            (BalancingPolicy::Random, _) | (BalancingPolicy::RoundRobin, None) => {
+                candidates().nth(make_rng().below(candidates().count() as u64) as usize)?
             }
+            (BalancingPolicy::RoundRobin, Some(last)) => candidates().find(|master| *master > last).unwrap_or(first),
         };
         self.last_picked_server = Some(pick);
         Some(pick)

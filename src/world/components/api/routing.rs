@@ -49,14 +49,12 @@ impl Api {
 
     /// Returns the API servers that a new connection through the load balancer can reach. Servers that do not accept
     /// connections are left out if the load balancer retries often enough to skip all of them.
-    pub(super) fn possible_connection_targets(&self, ctx: &Ctx<'_>) -> Vec<MasterId> {
+    pub(super) fn possible_connection_targets(&self, ctx: &Ctx<'_>) -> impl Iterator<Item = MasterId> {
         let balancer = &ctx.spec.control_plane.load_balancer;
-        let mut all = self.load_balancer.candidate_servers(balancer);
-        let open = all.iter().filter(|master| self.accepts_connections(**master, ctx)).count();
-        if open > 0 && all.len() - open <= balancer.next_tries as usize {
-            all.retain(|master| self.accepts_connections(*master, ctx));
-        }
-        all
+        let candidates = || self.load_balancer.candidate_servers(balancer);
+        let closed = candidates().filter(|master| !self.accepts_connections(*master, ctx)).count();
+        let skips_closed = closed <= balancer.next_tries as usize && closed < candidates().count();
+        candidates().filter(move |master| !skips_closed || self.accepts_connections(*master, ctx))
     }
 
     pub(super) fn accepts_connections(&self, server_id: MasterId, ctx: &Ctx<'_>) -> bool {

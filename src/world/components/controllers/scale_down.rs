@@ -57,7 +57,7 @@ fn pod_deletion_rank(pod: PodObject, siblings: u32, uid: Option<Name>, now: Time
     let created_for = age(pod.created);
     let last = match uid {
         Some(uid) => created_for << 56 | uid.0 >> 8,
-        None => created_for.min(u64::MAX - u64::from(pod.ordinal)),
+        None => created_for,
     };
     (pod.node.is_some(), phase, pod.ready, std::cmp::Reverse(siblings), ready_for, last)
 }

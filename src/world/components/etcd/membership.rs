@@ -80,9 +80,12 @@ impl MembershipConfig {
             let (a, b, c) = (value_of(a), value_of(b), value_of(c));
             return Some(a.min(b).max(a.max(b).min(c)));
         }
-        let mut all: Vec<T> = self.voter_indices().map(value_of).collect();
-        all.sort_unstable();
-        all.get(all.len() / 2).copied()
+        let mut values = self.voter_indices().map(value_of);
+        let mut sorted = [values.next()?; EtcdMemberSet::BITS as usize];
+        let sorted = &mut sorted[..self.voters.count_ones() as usize];
+        sorted[1..].iter_mut().zip(values).for_each(|(slot, value)| *slot = value);
+        sorted.sort_unstable();
+        Some(sorted[sorted.len() / 2])
     }
     pub(super) fn voter_indices(self) -> impl Iterator<Item = usize> {
         let mut left = self.voters;
@@ -154,6 +157,7 @@ impl Etcd {
     }
 
     /// Returns the current leader, voters and learners, as an upgrade tool would see them when listing members.
+    #[inline]
     pub fn member_list(&self) -> MemberList {
         let MembershipConfig { voters, learners } = self.latest_membership();
         MemberList { leader: self.reported_status.leader.map(|(member, _)| MasterId(member.into())), voters, learners }
