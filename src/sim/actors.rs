@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::outcome::PdbBlock;
+use super::result::outcome::PdbBlock;
 use super::{end_state, pre_upgrade_problems};
 use crate::base::{Collect, DynSort, Id, Time};
 use crate::observe::figures::RunStatistics;

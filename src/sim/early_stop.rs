@@ -1,9 +1,10 @@
 //! Stops a simulation early once the cluster has recovered from an injected fault. When the cluster matches the
 //! fault-free run and the upgrade has moved on, the remainder is taken to be the same as in the fault-free run.
 
+use super::complete::FinishedRun;
 use super::fork::{PauseReason, StartedPhase};
-use super::outcome::{Reason, Verdict};
-use super::simulation::{FinishedRun, RunError, RunOptions, Simulation, SimulationLimitReached};
+use super::result::outcome::{Reason, Verdict};
+use super::simulation::{RunError, RunOptions, Simulation, SimulationLimitReached};
 use super::state::{ClusterHealth, RecoveryCheckGranularity};
 use crate::base::{Span, Time};
 use crate::fault::UpgradeUnitRef;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::outcome::NodeCount;
+use super::result::outcome::NodeCount;
 use crate::base::{Collect, Id, Span, Time, Version};
 use crate::observe::figures::{RunStatistics, StepSpan};
 use crate::scenario::Scenario;

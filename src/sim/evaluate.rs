@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use super::end_state;
-use super::evidence::{self, ProblemsByWorkload};
-use super::outcome::*;
-use super::runbook::{self, RunbookFailureCause};
+use super::result::caveats::Caveats;
+use super::result::commands::{RunbookFailureCause, command_results};
+use super::result::outcome::*;
+use super::result::workloads::ProblemsByWorkload;
 use super::simulation::{Simulation, SimulationLimitReached};
+use super::{end_state, evidence};
 use crate::base::{Collect, Id, Span, Time};
 use crate::observe::applications::QuorumAndLeaderHistory;
 use crate::observe::figures::StepSpan;
@@ -70,7 +71,7 @@ pub(super) fn build_outcome(
         findings: Vec::new(),
         safe_workloads: Vec::new(),
         workloads,
-        caveats: super::caveats::Caveats::default(),
+        caveats: Caveats::default(),
         next: Vec::new(),
         next_command: Vec::new(),
         upgrade,
@@ -364,7 +365,7 @@ fn upgrade_summary(scenario: &Scenario, run: &Simulation, ending: &UpgradeEnding
         maintenance_windows: window.and_then(|window| end_state::maintenance_windows_used(&run.statistics, window)),
         steps: Vec::new(),
         remarks: remarks.collect_vec(),
-        commands: runbook.map(runbook::command_results).unwrap_or_default(),
+        commands: runbook.map(command_results).unwrap_or_default(),
         pdb_block,
         runbook_stop: runbook.and_then(RunbookFailureCause::from_runbook),
     }

@@ -7,8 +7,8 @@
 use std::sync::Arc;
 
 use super::node_positions::{current_control_plane_replica, nodes_by_group_position};
-use super::outcome::FiredFault;
 use super::progress::UpgradeProgress;
+use super::result::outcome::FiredFault;
 use crate::base::{Collect, Id, Name, Ratio, Span, Time};
 use crate::engine::Draws;
 use crate::fault::{FaultActions, FaultSpec, FaultTarget, FaultTargetKind, ResolvedTarget, Trigger, UpgradeUnitRef};

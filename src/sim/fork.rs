@@ -2,7 +2,7 @@
 //! with its own faults. A fork is byte-identical to a run that had the same fault from the start.
 
 use super::faults::{FixedInjectionTimes, ScriptedClusterChange};
-use super::simulation::{FinishedRun, RunError, RunOptions, Simulation};
+use super::simulation::{RunError, Simulation};
 use crate::base::Time;
 use crate::fault::{FaultSpec, UpgradeUnitRef};
 use crate::scenario::Scenario;
@@ -180,15 +180,6 @@ impl Simulation {
         let mut run = self.clone();
         run.world.set_spec_with_new_time_limit(scenario.spec.clone());
         run
-    }
-
-    /// Runs to the end and returns the outcome.
-    ///
-    /// # Errors
-    /// If a simulator self-check fails, or [`RunOptions::stop`] is set.
-    pub fn complete(mut self, scenario: &Scenario, watch: RunOptions<'_>) -> Result<FinishedRun, RunError> {
-        let (ending, limit) = self.run_event_loop(scenario, watch)?;
-        self.finish(scenario, &ending, limit)
     }
 
     /// The current simulated time.

@@ -3,46 +3,17 @@
 
 use std::collections::BTreeMap;
 
+use super::result::workloads::{ClientDisruption, RunClientImpact};
 use super::simulation::Simulation;
-use crate::base::{Collect, Span, Time};
+use crate::base::{Collect, Span};
 use crate::observe::failovers::ControlPlaneFailover;
 use crate::observe::figures::StepSpan;
-use crate::world::ids::{AppId, FaultId, GroupId};
+use crate::world::ids::{AppId, GroupId};
 use crate::world::messages::fact::UpgradeUnit;
 
 /// How long after the last control-plane step a leader failover or API reconnection can still begin because of that
 /// step. An estimate: the longest graceful shutdown of an API server.
 const FAILOVER_ATTRIBUTION_WINDOW: Span = Span::secs(60);
-
-/// How long one workload's clients were disrupted. Each figure is the highest among its groups of clients.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct ClientDisruption {
-    pub(crate) time_at_risk: Span,
-    pub(crate) longest_outage: Span,
-}
-
-impl ClientDisruption {
-    /// Keeps the longer time at risk of losing requests, and the longer outage, of `self` and `other`.
-    pub(crate) fn keep_longer_times(&mut self, other: ClientDisruption) {
-        *self = ClientDisruption {
-            time_at_risk: self.time_at_risk.max(other.time_at_risk),
-            longest_outage: self.longest_outage.max(other.longest_outage),
-        };
-    }
-}
-
-/// The request failures and outages in a run, and the failovers and faults that may explain them.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct RunClientImpact {
-    /// The workloads whose clients were at risk of losing requests or had an outage.
-    pub(crate) workloads: BTreeMap<AppId, ClientDisruption>,
-    /// End of the last period in which client requests could have been dropped.
-    pub(crate) at_risk_until: Time,
-    /// The leader failovers and API reconnections that began while the control plane was being upgraded.
-    pub(crate) failovers: Vec<ControlPlaneFailover>,
-    /// When each fault was injected, in time order.
-    pub(crate) fault_injections: Vec<(FaultId, Time)>,
-}
 
 impl Simulation {
     /// Attributes a group of clients' request failures to the workload that they call, or to cluster DNS if it was

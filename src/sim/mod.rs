@@ -1,20 +1,23 @@
 //! A single simulation run: the event loop, its limits, its outcome and its digest.
+//!
+//! Each layer uses only those before it: the result types (`result`), the parts of a run (`actors`, `faults`,
+//! `record`), the event loop (`simulation`, `fork`), the evaluation of a finished run (`evaluate`), and the ways to run
+//! a simulation (`complete`, `early_stop`, `runbook`, `sweep`).
 
 mod actors;
-pub mod caveats;
+mod complete;
 mod early_stop;
 mod end_state;
 mod evaluate;
-pub(crate) mod evidence;
+mod evidence;
 mod faults;
-pub mod findings;
 mod fork;
-pub(crate) mod impact;
+mod impact;
 mod node_positions;
-pub mod outcome;
 mod pre_upgrade_problems;
 mod progress;
 mod record;
+pub(crate) mod result;
 pub mod runbook;
 pub mod scene;
 mod simulation;
@@ -23,16 +26,16 @@ pub mod sweep;
 #[cfg(test)]
 mod tests;
 
+pub use complete::{FinishedRun, FinishedRun as Finished, run};
+pub(crate) use complete::{OutcomeDetailLevel, pre_upgrade_problems, run_with_detail_level};
 pub use early_stop::{FaultFreeReference, FaultFreeReference as Calm};
 pub(crate) use faults::{FixedInjectionTimes, ScriptedClusterChange};
 pub use fork::{PauseReason, PauseReason as Held, StartedPhase, StartedPhase as Begun};
-pub use outcome::Outcome;
-pub(crate) use pre_upgrade_problems::pre_upgrade_problems;
+pub use result::outcome::Outcome;
+pub use result::{caveats, findings, outcome};
 pub use simulation::{
-    FinishedRun, FinishedRun as Finished, RunError, RunError as InternalError, RunOptions, RunOptions as Watch,
-    Simulation, run, settles_within,
+    RunError, RunError as InternalError, RunOptions, RunOptions as Watch, Simulation, settles_within,
 };
-pub(crate) use simulation::{OutcomeDetailLevel, run_with_detail_level};
 pub(crate) use state::RecoveryCheckGranularity;
 pub use sweep::{Sweep, sweep};
 

@@ -1,18 +1,11 @@
 //! Describes the problems that a cluster has before the upgrade starts.
 
-use super::Simulation;
-use crate::scenario::Scenario;
 use crate::world::cluster::World;
 use crate::world::ids::{AppId, PodId};
 use crate::world::store::Store;
 
 pub(super) fn ready_pod_count(store: &Store, app: AppId) -> u32 {
     store.pods_of(app).iter().filter(|pod| store.pods().now(**pod).ready).count() as u32
-}
-
-/// The problems of a scenario's cluster, without simulating the upgrade. Empty if the cluster cannot be set up.
-pub(crate) fn pre_upgrade_problems(scenario: &Scenario, seed: u64) -> Vec<String> {
-    Simulation::new(scenario, seed, false).map(|run| run.existing_problems.to_vec()).unwrap_or_default()
 }
 
 /// One sentence for each problem that the cluster has before the upgrade starts.

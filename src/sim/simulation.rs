@@ -6,10 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::actors::{ActorRunners, append_blocker_root_causes};
 use super::faults::FaultInjector;
-use super::outcome::Outcome;
+use super::pre_upgrade_problems;
 use super::record::{self, TraceRecorder};
-use super::{evaluate, pre_upgrade_problems};
-use crate::base::{Collect, IdVec, Name, Ratio, Span, Time};
+use crate::base::{IdVec, Name, Ratio, Span, Time};
 use crate::engine::Dist;
 use crate::observe::digest::{Digest, StableNames};
 use crate::observe::figures::{PdbDemand, RunStatistics};
@@ -18,7 +17,6 @@ use crate::observe::identities::StatefulIdentities;
 use crate::observe::invariants::{SelfCheckFailure, SelfChecks};
 use crate::observe::laws::UpgradeEnding;
 use crate::observe::own::{ClusterState, InvariantMonitor};
-use crate::observe::trace::Trace;
 use crate::observe::{ObservedEvent, availability};
 use crate::scenario::Scenario;
 use crate::world::cluster::begin::UnschedulableAtStart;
@@ -55,18 +53,9 @@ pub struct RunOptions<'a> {
 }
 
 impl RunOptions<'_> {
-    fn is_stop_requested(&self) -> bool {
+    pub(super) fn is_stop_requested(&self) -> bool {
         self.stop.is_some_and(|stop| stop.load(Ordering::Relaxed))
     }
-}
-
-/// A run that has ended.
-#[derive(Clone, Debug)]
-pub struct FinishedRun {
-    /// The verdict and statistics of the run.
-    pub outcome: Outcome,
-    /// The full trace, if it was requested.
-    pub trace: Option<Trace>,
 }
 
 /// Why a run produced no outcome.
@@ -109,11 +98,11 @@ pub struct Simulation {
     /// Tracks request failures and outages per workload. `None` if the run needs only totals and its verdict does not
     /// depend on which workload is affected.
     pub(super) impact_tracker: Option<Box<ImpactTracker>>,
-    accepts_findings: bool,
+    pub(super) accepts_findings: bool,
     pub(super) custom_invariants: InvariantMonitor,
     invariants: SelfChecks,
-    digest: Digest,
-    recorder: Option<TraceRecorder>,
+    pub(super) digest: Digest,
+    pub(super) recorder: Option<TraceRecorder>,
     pdb_requirements: Arc<[PdbDemand]>,
     /// An upgrade that only waits for a cluster change counts as stalled after this long without progress.
     stall_timeout: Span,
@@ -157,42 +146,6 @@ impl StableNames for DigestNameResolver<'_> {
     fn probe(&self, probe: ProbeId) -> Name {
         self.1.probes[probe]
     }
-}
-
-/// Runs a scenario with one seed, exactly as written. Unlike [`Scenario::run`], it ignores unsimulated input and does
-/// not test assumed values.
-///
-/// # Errors
-/// If the cluster cannot become healthy, a simulator self-check fails, or the run is cancelled.
-pub fn run(scenario: &Scenario, seed: u64, watch: RunOptions<'_>) -> Result<FinishedRun, RunError> {
-    // Check for cancellation first: scheduling the initial pods of a large cluster is slow and cannot be cancelled.
-    if watch.is_stop_requested() {
-        return Err(RunError::Stopped { at: Time::ZERO });
-    }
-    Simulation::new(scenario, seed, watch.trace)?.complete(scenario, watch)
-}
-
-/// How much of a run's outcome an internal caller needs. Such callers never read latencies or requests in flight.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum OutcomeDetailLevel {
-    /// Only the verdict and the aggregate statistics.
-    Totals,
-    /// The verdict, the aggregate statistics and the problems observed for each workload.
-    Findings,
-}
-
-/// Runs a scenario with one seed, like [`run`], but collects only the requested detail. The verdict, lost requests and
-/// trace hash are the same.
-pub(crate) fn run_with_detail_level(
-    detail_level: OutcomeDetailLevel,
-    scenario: &Scenario,
-    seed: u64,
-    watch: RunOptions<'_>,
-) -> Result<FinishedRun, RunError> {
-    if watch.is_stop_requested() {
-        return Err(RunError::Stopped { at: Time::ZERO });
-    }
-    Simulation::new(scenario, seed, watch.trace)?.with_outcome_detail(detail_level).complete(scenario, watch)
 }
 
 impl Simulation {
@@ -246,20 +199,6 @@ impl Simulation {
         simulation.update_stats_and_trace(NO_EVENT_ID, pushed)?;
         simulation.check_custom_invariants(NO_EVENT_ID);
         Ok(simulation)
-    }
-
-    /// Omits the results that `rollproof prove` does not aggregate: latencies, requests in flight at the end,
-    /// per-workload statistics and upgrade steps.
-    pub(crate) fn with_summary_statistics_only(mut self) -> Simulation {
-        self.totals_only = true;
-        self.with_outcome_detail(OutcomeDetailLevel::Totals)
-    }
-
-    fn with_outcome_detail(mut self, detail_level: OutcomeDetailLevel) -> Simulation {
-        self.impact_tracker =
-            self.impact_tracker.filter(|_| detail_level == OutcomeDetailLevel::Findings || self.accepts_findings);
-        self.world.disable_latency_recording();
-        self
     }
 
     pub(super) fn run_event_loop(
@@ -496,29 +435,6 @@ impl Simulation {
         }
         Ok(())
     }
-
-    pub(super) fn finish(
-        mut self,
-        scenario: &Scenario,
-        ending: &UpgradeEnding,
-        limit: SimulationLimitReached,
-    ) -> Result<FinishedRun, RunError> {
-        let digest = self.digest.hex();
-        let recorder = self.recorder.take();
-        let trace = recorder.map(|recorder| recorder.into_trace(&self.world, self.faults.fault_labels(&self.world)));
-        let mut outcome = evaluate::build_outcome(scenario, &self, ending, limit, digest, self.seed, trace.as_ref());
-        if self.totals_only {
-            return Ok(FinishedRun { outcome, trace });
-        }
-        // A large cluster has many upgrade steps. To limit peak memory, copy the node names into one string and drop
-        // the cluster model before building the list of steps.
-        let labels = self.world.cloud().instances().iter().map(|instance| instance.label.as_str()).collect_vec();
-        let labels = labels.join("\n");
-        let steps = self.statistics.steps;
-        drop(self.world);
-        outcome.upgrade.steps = evaluate::steps_with_node_names(&steps, &labels.lines().collect_vec(), &scenario.spec);
-        Ok(FinishedRun { outcome, trace })
-    }
 }
 
 /// The healthy pods that each PodDisruptionBudget requires at the full replica count. Percentages round up.
@@ -555,23 +471,4 @@ pub fn settles_within(spec: &Spec) -> Span {
     let machines = pools.chain([machine(&plane.machine, &plane.group)]);
     let slowest = machines.max().unwrap_or_default() + spec.apps.iter().map(app).max().unwrap_or_default();
     MIN_UPGRADE_STALL_TIMEOUT.max((slowest + spec.control_plane.controllers.toleration) * 2)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::scenario::{self, shipped};
-
-    #[test]
-    fn a_lower_outcome_detail_changes_no_verdict_or_request_loss() {
-        let plan = scenario::parse("plan.toml", shipped::find("no-prestop").unwrap().text, &[], None).unwrap();
-        let whole = run(&plan, 2, RunOptions::default()).unwrap().outcome;
-        assert!(whole.requests.lost > 0 && !whole.workloads.is_empty());
-        for needs in [OutcomeDetailLevel::Totals, OutcomeDetailLevel::Findings] {
-            let part = run_with_detail_level(needs, &plan, 2, RunOptions::default()).unwrap().outcome;
-            assert_eq!((&part.digest, &part.reasons), (&whole.digest, &whole.reasons));
-            assert_eq!((part.requests.lost, part.requests.exposed_s), (whole.requests.lost, whole.requests.exposed_s));
-            assert_eq!(part.workloads == whole.workloads, needs == OutcomeDetailLevel::Findings);
-        }
-    }
 }

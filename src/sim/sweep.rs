@@ -5,8 +5,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use rayon::prelude::*;
 
-use super::outcome::{Outcome, Verdict};
-use super::simulation::{RunOptions, run};
+use super::complete::run;
+use super::result::outcome::{Outcome, Verdict};
+use super::simulation::RunOptions;
 use crate::scenario::Scenario;
 
 // The names of earlier releases.

@@ -10,7 +10,7 @@ use crate::base::Collect;
 use crate::prove::findings::{Problem, ProblemSubject};
 use crate::prove::remedies::ScenarioIndex;
 use crate::scenario::Severity;
-use crate::sim::evidence::ObservedWorkloadProblems;
+use crate::sim::result::workloads::ObservedWorkloadProblems;
 use crate::sim::scene::equivalence_classes;
 use crate::world::ids::AppId;
 

@@ -15,7 +15,7 @@ use crate::base::{Collect, Span, Time, Version};
 use crate::fault::{FaultSpec, FaultTarget, Trigger};
 use crate::prove::explore::placement::TargetedFault;
 use crate::scenario::{Scenario, SelectedStrategy};
-use crate::sim::impact::ClientDisruption;
+use crate::sim::result::workloads::ClientDisruption;
 use crate::sim::{RunError, RunOptions, Simulation, settles_within};
 use crate::strategy::none::NONE;
 use crate::world::ids::AppId;

@@ -7,7 +7,7 @@
 use crate::base::{Collect, Span, Time};
 use crate::observe::failovers::{ControlPlaneFailover, ControlPlaneFailoverKind};
 use crate::sim::ScriptedClusterChange;
-use crate::sim::impact::RunClientImpact;
+use crate::sim::result::workloads::RunClientImpact;
 use crate::world::components::api::{ApiDisturbance, HTTP2_PING_TIMEOUT};
 use crate::world::ids::MasterId;
 use crate::world::messages::disturbance::{ControlPlaneProcess, Disturbance, Signal};

@@ -17,9 +17,9 @@ pub(super) use wording::describe_problem;
 use super::remedies::{Cause, ScenarioIndex};
 use crate::base::{Collect, DynSort};
 use crate::scenario::{Scenario, Severity};
-use crate::sim::evidence::ObservedWorkloadProblems;
 use crate::sim::findings::Finding;
 use crate::sim::outcome::UpgradeResult;
+use crate::sim::result::workloads::ObservedWorkloadProblems;
 use crate::sim::{self, FinishedRun, RunError, RunOptions};
 use crate::world::ids::AppId;
 

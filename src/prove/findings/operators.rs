@@ -7,7 +7,7 @@ use crate::observe::harm::RequestFailureSymptom;
 use crate::prove::remedies::{Cause, ScenarioIndex};
 use crate::scenario::Severity;
 use crate::sim::Outcome;
-use crate::sim::evidence::ObservedWorkloadProblems;
+use crate::sim::result::workloads::ObservedWorkloadProblems;
 use crate::world::ids::AppId;
 use crate::world::spec::{
     LastVolumeCopyPolicy, LeaderSwitchover, OperatorPdbPolicy, PodsSelectedByService, ReplicatedApp, worst_case_time,

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 
 use crate::scenario::{self, Scenario};
 use crate::sim::outcome::{Outcome, Requests};
-use crate::sim::simulation::{RunOptions, Simulation};
+use crate::sim::{RunOptions, Simulation};
 use crate::world::cluster::World;
 
 /// Scenarios in which kube-proxies sync, restart, lose their API server and terminate with their nodes.

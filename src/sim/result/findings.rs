@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::runbook::RunbookLine;
+use super::commands::RunbookLine;
 use crate::base::Collect;
 pub use crate::scenario::{ObjectName, Severity};
 

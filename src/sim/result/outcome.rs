@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::caveats::{ASSUMPTION, Caveats, GAP};
-use super::evidence::ProblemsByWorkload;
+use super::commands::{CommandResult, RunbookFailureCause};
 use super::findings::{Finding, ObjectName};
-use super::runbook::{CommandResult, RunbookFailureCause};
+use super::workloads::{ProblemsByWorkload, RunClientImpact};
 use crate::world::messages::fact::LossCause;
 
 /// The result of one simulated upgrade.
@@ -45,7 +45,7 @@ pub struct Outcome {
     pub(crate) scaled_to_zero: Vec<String>,
     /// Client-impact metrics, which `rollproof prove` compares with runs that have the same faults but no upgrade.
     #[serde(skip)]
-    pub(crate) impact: super::impact::RunClientImpact,
+    pub(crate) impact: RunClientImpact,
     /// Whether the upgrade stayed within the scenario's limits on lost requests, API downtime and etcd quorum loss.
     pub verdict: Verdict,
     /// The violated invariants, or the reasons why the verdict is undecided. Empty if the verdict is `holds`.

@@ -1,0 +1,126 @@
+//! Runs a simulation to its end and returns its outcome.
+
+use super::evaluate;
+use super::result::outcome::Outcome;
+use super::simulation::{RunError, RunOptions, Simulation, SimulationLimitReached};
+use crate::base::{Collect, Time};
+use crate::observe::laws::UpgradeEnding;
+use crate::observe::trace::Trace;
+use crate::scenario::Scenario;
+
+/// A run that has ended.
+#[derive(Clone, Debug)]
+pub struct FinishedRun {
+    /// The verdict and statistics of the run.
+    pub outcome: Outcome,
+    /// The full trace, if it was requested.
+    pub trace: Option<Trace>,
+}
+
+/// Runs a scenario with one seed, exactly as written. Unlike [`Scenario::run`], it ignores unsimulated input and does
+/// not test assumed values.
+///
+/// # Errors
+/// If the cluster cannot become healthy, a simulator self-check fails, or the run is cancelled.
+pub fn run(scenario: &Scenario, seed: u64, watch: RunOptions<'_>) -> Result<FinishedRun, RunError> {
+    // Check for cancellation first: scheduling the initial pods of a large cluster is slow and cannot be cancelled.
+    if watch.is_stop_requested() {
+        return Err(RunError::Stopped { at: Time::ZERO });
+    }
+    Simulation::new(scenario, seed, watch.trace)?.complete(scenario, watch)
+}
+
+/// How much of a run's outcome an internal caller needs. Such callers never read latencies or requests in flight.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum OutcomeDetailLevel {
+    /// Only the verdict and the aggregate statistics.
+    Totals,
+    /// The verdict, the aggregate statistics and the problems observed for each workload.
+    Findings,
+}
+
+/// Runs a scenario with one seed, like [`run`], but collects only the requested detail. The verdict, lost requests and
+/// trace hash are the same.
+pub(crate) fn run_with_detail_level(
+    detail_level: OutcomeDetailLevel,
+    scenario: &Scenario,
+    seed: u64,
+    watch: RunOptions<'_>,
+) -> Result<FinishedRun, RunError> {
+    if watch.is_stop_requested() {
+        return Err(RunError::Stopped { at: Time::ZERO });
+    }
+    Simulation::new(scenario, seed, watch.trace)?.with_outcome_detail(detail_level).complete(scenario, watch)
+}
+
+/// The problems of a scenario's cluster, without simulating the upgrade. Empty if the cluster cannot be set up.
+pub(crate) fn pre_upgrade_problems(scenario: &Scenario, seed: u64) -> Vec<String> {
+    Simulation::new(scenario, seed, false).map(|run| run.existing_problems.to_vec()).unwrap_or_default()
+}
+
+impl Simulation {
+    /// Omits the results that `rollproof prove` does not aggregate: latencies, requests in flight at the end,
+    /// per-workload statistics and upgrade steps.
+    pub(crate) fn with_summary_statistics_only(mut self) -> Simulation {
+        self.totals_only = true;
+        self.with_outcome_detail(OutcomeDetailLevel::Totals)
+    }
+
+    fn with_outcome_detail(mut self, detail_level: OutcomeDetailLevel) -> Simulation {
+        self.impact_tracker =
+            self.impact_tracker.filter(|_| detail_level == OutcomeDetailLevel::Findings || self.accepts_findings);
+        self.world.disable_latency_recording();
+        self
+    }
+
+    /// Runs to the end and returns the outcome.
+    ///
+    /// # Errors
+    /// If a simulator self-check fails, or [`RunOptions::stop`] is set.
+    pub fn complete(mut self, scenario: &Scenario, watch: RunOptions<'_>) -> Result<FinishedRun, RunError> {
+        let (ending, limit) = self.run_event_loop(scenario, watch)?;
+        self.finish(scenario, &ending, limit)
+    }
+
+    pub(super) fn finish(
+        mut self,
+        scenario: &Scenario,
+        ending: &UpgradeEnding,
+        limit: SimulationLimitReached,
+    ) -> Result<FinishedRun, RunError> {
+        let digest = self.digest.hex();
+        let recorder = self.recorder.take();
+        let trace = recorder.map(|recorder| recorder.into_trace(&self.world, self.faults.fault_labels(&self.world)));
+        let mut outcome = evaluate::build_outcome(scenario, &self, ending, limit, digest, self.seed, trace.as_ref());
+        if self.totals_only {
+            return Ok(FinishedRun { outcome, trace });
+        }
+        // A large cluster has many upgrade steps. To limit peak memory, copy the node names into one string and drop
+        // the cluster model before building the list of steps.
+        let labels = self.world.cloud().instances().iter().map(|instance| instance.label.as_str()).collect_vec();
+        let labels = labels.join("\n");
+        let steps = self.statistics.steps;
+        drop(self.world);
+        outcome.upgrade.steps = evaluate::steps_with_node_names(&steps, &labels.lines().collect_vec(), &scenario.spec);
+        Ok(FinishedRun { outcome, trace })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::scenario::{self, shipped};
+
+    #[test]
+    fn a_lower_outcome_detail_changes_no_verdict_or_request_loss() {
+        let plan = scenario::parse("plan.toml", shipped::find("no-prestop").unwrap().text, &[], None).unwrap();
+        let whole = run(&plan, 2, RunOptions::default()).unwrap().outcome;
+        assert!(whole.requests.lost > 0 && !whole.workloads.is_empty());
+        for needs in [OutcomeDetailLevel::Totals, OutcomeDetailLevel::Findings] {
+            let part = run_with_detail_level(needs, &plan, 2, RunOptions::default()).unwrap().outcome;
+            assert_eq!((&part.digest, &part.reasons), (&whole.digest, &whole.reasons));
+            assert_eq!((part.requests.lost, part.requests.exposed_s), (whole.requests.lost, whole.requests.exposed_s));
+            assert_eq!(part.workloads == whole.workloads, needs == OutcomeDetailLevel::Findings);
+        }
+    }
+}

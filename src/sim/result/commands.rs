@@ -1,0 +1,104 @@
+//! The result of each command of a runbook.
+
+use serde::Serialize;
+
+use crate::base::Collect;
+use crate::strategy::drain::DrainSettings;
+use crate::strategy::runbook::RunbookRun;
+
+/// One simulated command of a runbook.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct CommandResult {
+    /// Where the command is in the runbook, as `FILE:LINE`.
+    pub location: String,
+    /// The 1-based number of the line on which the command starts.
+    pub line: usize,
+    /// The program and its subcommands, such as `kubectl drain` or `etcdctl snapshot save`.
+    pub name: String,
+    /// The whole command, with its variables expanded and without `sudo`.
+    pub command: String,
+    /// The nodes that `kubectl cordon`, `uncordon` or `drain` names, or else the node on which `ssh` runs the command.
+    pub nodes: Vec<String>,
+    /// When the command started, in seconds since the start of the run.
+    pub start_s: f64,
+    /// When the command returned, in seconds since the start of the run. Null if it never did.
+    pub end_s: Option<f64>,
+    /// The command's exit code. Null if it never returned.
+    pub exit_code: Option<u8>,
+    /// What the real tool would have printed on stdout and stderr, shortened. The wording may change between releases.
+    pub output: String,
+    /// The index of the command among the runbook's steps.
+    #[serde(skip)]
+    pub(crate) step: usize,
+    /// Whether the command failed because its effect cannot be simulated. `|| true` does not skip such a command.
+    #[serde(skip)]
+    pub(crate) is_unsimulated: bool,
+    /// Whether the command can cause an outage, for example by evicting pods or replacing nodes.
+    #[serde(skip)]
+    pub(in crate::sim) is_disruptive: bool,
+}
+
+/// The line of a runbook that led to a problem.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct RunbookLine {
+    /// Where the command is in the runbook, as `FILE:LINE`.
+    pub location: String,
+    /// The command, with its variables expanded.
+    pub command: String,
+}
+
+impl std::fmt::Display for RunbookLine {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}: `{}`", self.location, self.command)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct RunbookFailureCause {
+    /// The index in [`Upgrade::commands`] of the command that caused the failure.
+    pub(crate) command_index: usize,
+    /// Suggested change to the runbook, if one follows from the error.
+    pub(crate) fix: Option<String>,
+    /// The settings of the runbook's failed drain, if a drain failed.
+    pub(crate) drain: Option<DrainSettings>,
+}
+
+impl RunbookFailureCause {
+    pub(in crate::sim) fn from_runbook(run: &RunbookRun) -> Option<RunbookFailureCause> {
+        let stop = run.failure()?;
+        let (fix, drain) = (stop.failure.fix.clone(), stop.failure.drain.as_deref().copied());
+        Some(RunbookFailureCause { command_index: stop.command_index, fix, drain })
+    }
+}
+
+pub(in crate::sim) fn command_results(run: &RunbookRun) -> Vec<CommandResult> {
+    let results = run.command_log().iter().map(|entry| {
+        let step = run.step_of(entry);
+        let named = step.action.named_nodes();
+        CommandResult {
+            location: run.command_location(entry),
+            line: step.line,
+            name: step.name.clone(),
+            command: step.text.clone(),
+            nodes: if named.is_empty() { step.host.as_slice() } else { named }.to_vec(),
+            start_s: entry.start.secs_f64(),
+            end_s: entry.exit_time_and_code.map(|(at, _)| at.secs_f64()),
+            exit_code: entry.exit_time_and_code.map(|(_, code)| code),
+            output: entry.output.to_string(),
+            step: entry.step,
+            is_unsimulated: entry.is_unsimulated,
+            is_disruptive: step.action.is_disruptive(),
+        }
+    });
+    results.collect_vec()
+}
+
+impl CommandResult {
+    pub(in crate::sim) fn runbook_line(&self) -> RunbookLine {
+        RunbookLine { location: self.location.clone(), command: self.command.clone() }
+    }
+}

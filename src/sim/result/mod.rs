@@ -1,0 +1,7 @@
+//! The types that describe the result of a run. Nothing here depends on the simulation that produces them.
+
+pub mod caveats;
+pub(super) mod commands;
+pub mod findings;
+pub mod outcome;
+pub(crate) mod workloads;

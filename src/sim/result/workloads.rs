@@ -1,0 +1,107 @@
+//! What a run observed about each workload and its clients. Findings, advice and the comparison with runs without an
+//! upgrade are derived from it. It is not part of the JSON output.
+
+use std::collections::BTreeMap;
+
+use crate::base::{Span, Time};
+use crate::observe::ObservedEvent;
+use crate::observe::applications::QuorumState;
+use crate::observe::failovers::ControlPlaneFailover;
+use crate::observe::harm::{RequestFailureSymptom, WorkloadDowntime};
+use crate::scenario::{Scenario, Severity};
+use crate::world::ids::{AppId, FaultId, GroupId};
+
+/// The problems observed for one workload during a run, such as lost requests, downtime and blocked evictions.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct ObservedWorkloadProblems {
+    /// How long requests could fail because of this workload.
+    pub(crate) time_at_risk: Span,
+    pub(crate) lost_requests: u64,
+    /// Whether all requests of some clients failed for a time.
+    pub(crate) had_outage: bool,
+    /// Each way in which requests failed, with the first trace event that shows it, longest lasting first.
+    pub(crate) symptoms: Vec<(RequestFailureSymptom, ObservedEvent)>,
+    pub(crate) client_groups_at_risk: Vec<GroupId>,
+    pub(crate) downtime: Option<WorkloadDowntime>,
+    pub(crate) pdb_violation: Option<ObservedEvent>,
+    /// How the workload's replicated application first lost quorum, and its total time without quorum.
+    pub(crate) quorum_loss: Option<(QuorumState, Span)>,
+    /// The number of Ready pods at the end, if that is too few for the workload to be available.
+    pub(crate) ready_pods_if_unavailable: Option<u32>,
+    /// Why one of the workload's pods cannot be created or scheduled at the end of the run.
+    pub(crate) pending_reason: Option<String>,
+    /// The workload's state when the upgrade stopped early. Empty if the upgrade completed.
+    pub(crate) at_stop: WorkloadStateAtStop,
+    pub(crate) delayed_queries: DelayedDnsQueryTime,
+}
+
+/// How long stale conntrack entries delayed queries to a DNS server. DNS clients tolerate this delay.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(crate) struct DelayedDnsQueryTime {
+    pub(crate) total: Span,
+    /// The part of the DNS delay (`total`) during which no request was at risk of being dropped for another reason.
+    pub(crate) beyond_other_risks: Span,
+}
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct WorkloadStateAtStop {
+    /// One of the workload's pods runs on a node that the upgrade has yet to drain.
+    pub(crate) awaits_drain: bool,
+    pub(crate) is_held_by_pdb: bool,
+    /// The first refused eviction of a pod that a PodDisruptionBudget protects. May be `None` although a PDB blocks,
+    /// because some tools check PDBs without trying to evict.
+    pub(crate) first_refused_eviction: Option<ObservedEvent>,
+    /// Whether a `do-not-disrupt` or `safe-to-evict` annotation, not necessarily this workload's, blocks the upgrade.
+    pub(crate) tool_awaits_annotation: bool,
+    pub(crate) has_unready_pod: bool,
+    /// An admission webhook that the workload serves rejects API writes.
+    pub(crate) webhook_rejects_writes: bool,
+    /// An admission webhook that the workload serves has denied an eviction that the upgrade needs.
+    pub(crate) webhook_denies_evictions: bool,
+}
+
+impl ObservedWorkloadProblems {
+    pub(crate) fn request_failure_severity(&self) -> Option<Severity> {
+        let severity = if self.had_outage || self.quorum_loss.is_some() { Severity::Outage } else { Severity::Errors };
+        (self.lost_requests > 0 || !self.time_at_risk.is_zero()).then_some(severity)
+    }
+
+    /// Whether the scenario tolerates the workload's request failures, because of their severity or their duration.
+    pub(crate) fn accepts_request_failure(&self, scenario: &Scenario, app: AppId, severity: Severity) -> bool {
+        let is_within = |limit: &Span| self.ready_pods_if_unavailable.is_none() && self.time_at_risk <= *limit;
+        scenario.accepts_finding(app, severity) || scenario.time_at_risk_limits().get(&app).is_some_and(is_within)
+    }
+}
+
+/// The problems observed during a run, by workload. Workloads with nothing to report are omitted.
+pub(crate) type ProblemsByWorkload = BTreeMap<AppId, ObservedWorkloadProblems>;
+
+/// How long one workload's clients were disrupted. Each figure is the highest among its groups of clients.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct ClientDisruption {
+    pub(crate) time_at_risk: Span,
+    pub(crate) longest_outage: Span,
+}
+
+impl ClientDisruption {
+    /// Keeps the longer time at risk of losing requests, and the longer outage, of `self` and `other`.
+    pub(crate) fn keep_longer_times(&mut self, other: ClientDisruption) {
+        *self = ClientDisruption {
+            time_at_risk: self.time_at_risk.max(other.time_at_risk),
+            longest_outage: self.longest_outage.max(other.longest_outage),
+        };
+    }
+}
+
+/// The request failures and outages in a run, and the failovers and faults that may explain them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct RunClientImpact {
+    /// The workloads whose clients were at risk of losing requests or had an outage.
+    pub(crate) workloads: BTreeMap<AppId, ClientDisruption>,
+    /// End of the last period in which client requests could have been dropped.
+    pub(crate) at_risk_until: Time,
+    /// The leader failovers and API reconnections that began while the control plane was being upgraded.
+    pub(crate) failovers: Vec<ControlPlaneFailover>,
+    /// When each fault was injected, in time order.
+    pub(crate) fault_injections: Vec<(FaultId, Time)>,
+}
