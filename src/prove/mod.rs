@@ -5,42 +5,52 @@
 //! separates flaws (avoidable harm) from residual [risks](risk) (unavoidable harm).
 //!
 //! No result depends on the number of threads, because batches have fixed sizes and are summed in order.
+//!
+//! Each of these folders uses only those before it: `assess` (the harm in one run), `runs` (batches of runs), `explore`
+//! and `minimize` (choosing and reducing runs), `proof`, and then `stored`, `comparison` and `advise`.
 
 pub mod advise;
 pub mod ask;
 mod assess;
 pub mod checks;
 mod comparison;
+mod edit;
 pub mod explain;
 mod explore;
 mod findings;
 mod minimize;
+mod options;
 pub mod patch;
+pub mod placement;
 mod probability;
 pub mod progress;
+mod proof;
 pub mod rare;
 pub mod reference;
 mod remedies;
 pub mod report;
 pub mod review;
+mod runs;
 mod stored;
 
 pub use assess::{cost, levels, objective, outage, risk, weighing};
-pub use comparison::{compare, drawn, ranking, sweep};
-pub use explore::{alike, instants, pairs, placement, sampled, search, shortcuts, singles};
+pub use comparison::{compare, ranking};
+pub use explore::{alike, instants, pairs, sampled, shortcuts, singles};
 pub use minimize::counterexample;
-pub use stored::{baseline, batch, certificate, tally};
+pub use proof::search;
+pub use runs::{batch, drawn, sweep, tally};
+pub use stored::{baseline, certificate};
 
 pub use ask::{
     ProveOptions, ProveOptions as Ask, UnknownFaultKind, UnknownFaultKind as UnknownKind, UnknownInvariant,
     UnknownInvariant as UnknownLaw,
 };
 pub use assess::violations::Violations;
-pub use explore::alike::{
+pub(crate) use explore::screening::FaultSampleScreening;
+pub use options::{
     InjectionCoverage, InjectionCoverage as Reach, SearchOptions, SearchOptions as Manner, Shard, Shard as Part,
 };
-pub(crate) use explore::screening::FaultSampleScreening;
-pub(crate) use explore::search::prove_with_screening;
-pub use explore::search::{prove, prove_within};
+pub(crate) use proof::search::prove_with_screening;
+pub use proof::search::{prove, prove_within};
 pub use report::Proof;
-pub use stored::batch::{ExecOptions, ExecOptions as Work, Journal, NoJournal, SearchFailure, SearchFailure as Failed};
+pub use runs::batch::{ExecOptions, ExecOptions as Work, Journal, NoJournal, SearchFailure, SearchFailure as Failed};

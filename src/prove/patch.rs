@@ -45,14 +45,17 @@ use std::sync::atomic::Ordering;
 
 use serde::Serialize;
 
+#[cfg(feature = "cli")]
+// The names of earlier releases.
+pub use self::{PatchTrial as Trial, PatchVerdicts as Verified};
 use super::advise::{Advice, AdvisedChange, RemainingProblem, SeedResults};
-use super::explore::search::ENUMERATED_SEED;
+use super::options::ENUMERATED_SEED;
 use super::remedies::change::CUSTOM_RESOURCE_FIELD_PLACEHOLDER;
 use super::review::{self, AssumptionReview};
-use super::stored::batch::{BatchRunner, ExecOptions, SearchFailure, catch_run_failure};
-#[cfg(feature = "cli")]
-use crate::base::Version;
-use crate::base::{Collect, DynSort};
+use super::runs::batch::{
+    BatchRunner, ExecOptions, SearchFailure, catch_enumerated_run_failure, catch_run_failure, run_seed_with_detail,
+};
+use crate::base::{Collect, DynSort, Version};
 use crate::config::Setting;
 use crate::import::patch::{
     APPLY_SCRIPT_FILE_NAME, PatchDraft, PatchOutcome as Planned, SettingChangeRequest, patch_folder_files, plan_patches,
@@ -62,11 +65,8 @@ use crate::scenario::{self, Scenario};
 use crate::sim::caveats::Caveats;
 use crate::sim::findings::Finding;
 use crate::sim::outcome::Verdict;
-use crate::sim::{self, Outcome, OutcomeDetailLevel, RunOptions};
+use crate::sim::{Outcome, OutcomeDetailLevel, RunOptions};
 use crate::strategy::catalog::CATALOG;
-
-// The names of earlier releases.
-pub use self::{PatchTrial as Trial, PatchVerdicts as Verified};
 
 /// The changes of an [`Advice`] as Kubernetes patches.
 #[derive(Clone, Debug, Serialize)]
@@ -329,23 +329,21 @@ impl PatchTrial {
     ) -> Result<PatchTrial, SearchFailure> {
         let (stop, over) = (runner.stop_flag(), runner.timeout_callback());
         runner.report_progress("testing the patched manifests", 0, seeds);
-        let watch = || RunOptions { stop: Some(stop), ..RunOptions::default() };
-        let review =
-            catch_run_failure(ENUMERATED_SEED, Vec::new, || AssumptionReview::new(plan, ENUMERATED_SEED, Some(stop)))?;
+
+        let review = catch_enumerated_run_failure(|| AssumptionReview::new(plan, ENUMERATED_SEED, Some(stop)))?;
         let basis = review.scenario_to_simulate(plan);
         let sample = |seed: &u64| match stop.load(Ordering::Relaxed) {
             true => Err(SearchFailure::Stopped),
             false if *seed != ENUMERATED_SEED && over() => Ok(None),
-            false => catch_run_failure(*seed, Vec::new, || {
-                sim::run_with_detail_level(OutcomeDetailLevel::Totals, &basis, *seed, watch())
-            })
-            .map(|it| Some(SeedResult::from_run(*seed, it.outcome))),
+            false => run_seed_with_detail(&basis, *seed, OutcomeDetailLevel::Totals, stop)
+                .map(|outcome| Some(SeedResult::from_run(*seed, outcome))),
         };
         let all = (1..=seeds).collect_vec();
         let samples: Vec<SeedResult> =
             runner.map_parallel(&all, sample).into_iter().filter_map(Result::transpose).collect::<Result<_, _>>()?;
         let reviewed = |seed| {
-            let run = || review::run_with_progress(plan, seed, watch(), runner.work_for_nested_search().progress);
+            let progress = runner.work_for_nested_search().progress;
+            let run = || review::run_with_progress(plan, seed, RunOptions::cancellable(stop), progress);
             catch_run_failure(seed, Vec::new, run).map(|it| it.outcome)
         };
         let mut failing = samples.iter().filter(|it| it.verdict != Verdict::Holds).collect_vec();

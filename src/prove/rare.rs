@@ -11,7 +11,7 @@ use serde::Serialize;
 use super::assess::cost::to_nanos;
 use super::assess::weighing::poisson_pmf;
 use super::report::count_phrase;
-use super::stored::batch::{BatchRunner, ExecOptions, SearchFailure, catch_run_failure};
+use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_run_failure, run_seed};
 use super::{probability, progress};
 use crate::base::{Collect, DynSort, Name, Span, Time};
 use crate::config::nearest;
@@ -20,7 +20,7 @@ use crate::fault::Trigger;
 use crate::observe::laws;
 use crate::scenario::Scenario;
 use crate::sim::outcome::{ScenarioId, Verdict};
-use crate::sim::{self, FixedInjectionTimes, MODEL_VERSION, RunOptions, Simulation};
+use crate::sim::{FixedInjectionTimes, MODEL_VERSION, Simulation};
 use crate::statistics::Interval;
 use crate::statistics::binomial::clopper_pearson;
 use crate::statistics::splitting::{self, LevelCounts, RareProcess, Replicate};
@@ -284,9 +284,7 @@ impl<'a> FaultRates<'a> {
     fn for_scenario(plan: &'a Scenario, runner: &BatchRunner<'_, '_>) -> Result<FaultRates<'a>, SearchFailure> {
         let mut quiet = plan.clone();
         quiet.faults.retain(|fault| !matches!(fault.trigger, Trigger::Every(_)));
-        let watch = RunOptions { stop: Some(runner.stop_flag()), ..RunOptions::default() };
-        let length =
-            Span::nanos(to_nanos(catch_run_failure(1, Vec::new, || sim::run(&quiet, 1, watch))?.outcome.sim_seconds));
+        let length = Span::nanos(to_nanos(run_seed(&quiet, 1, false, runner.stop_flag())?.outcome.sim_seconds));
         // Pad the period in which faults are sampled: other seeds take an estimated 10% longer, and a fault can delay
         // the upgrade. The estimate is unbiased for any period, because later faults still arrive at random.
         let delay = plan.faults.iter().filter_map(|fault| fault.lasting).max().unwrap_or_default();

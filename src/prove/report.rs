@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+use super::ask::ProveOptions;
 use super::assess::cost::FaultTimeAtRisk;
 use super::assess::levels::FaultCountVerdict;
 use super::assess::outage::OutageDelay;
@@ -16,12 +17,13 @@ use super::explore::pairs::FaultPairResults;
 use super::explore::sampled::SamplingResult;
 use super::explore::singles::{SingleFaultSearch, SkippedInjections};
 use super::minimize::counterexample::Counterexample;
-use super::stored::tally::RunTotals;
+use super::options::{ENUMERATED_SEED, InjectionCoverage, SearchOptions};
+use super::runs::tally::RunTotals;
 use crate::base::{Collect, DynSort, Span};
 use crate::sim::caveats::Caveats;
 use crate::sim::outcome::{LIMIT, ScenarioId, Verdict};
-use crate::statistics::sequential::{Decision, confidence_sequence};
-use crate::statistics::{Interval, sequential::TrialCounts};
+use crate::statistics::Interval;
+use crate::statistics::sequential::{Decision, TrialCounts, confidence_sequence};
 
 // The names of earlier releases.
 pub use self::{ControlRunComparison as QuietDay, PassCriteria as HeldTo, ProofStage as Stage, SearchMethod as Method};
@@ -138,6 +140,25 @@ pub struct Scope {
     pub every_placement: bool,
     /// Whether the search was asked to stop after the first batch of runs that shows the upgrade to be unsafe.
     pub fail_fast: bool,
+}
+
+impl Scope {
+    /// The scope that these options ask for. `without_target` is left empty, because it depends on the cluster.
+    pub(super) fn new(options: &ProveOptions, search: SearchOptions) -> Scope {
+        Scope {
+            faults: options.faults,
+            kinds: options.kinds.iter().map(|kind| kind.entry.name).collect_vec(),
+            without_target: Vec::new(),
+            laws: options.laws.clone(),
+            seeds: options.seeds,
+            bound: options.bound,
+            confidence: options.confidence,
+            enumerated_seed: ENUMERATED_SEED,
+            static_checks: options.statics,
+            every_placement: search.reach == InjectionCoverage::Every,
+            fail_fast: search.fail_fast,
+        }
+    }
 }
 
 /// The time at risk of dropping requests that a combination of fault kinds causes without and with the upgrade.
@@ -315,4 +336,9 @@ pub(in crate::prove) fn count_phrase(n: u32, thing: &str) -> String {
         1 => format!("1 {thing}"),
         n => format!("{n} {thing}s"),
     }
+}
+
+/// The value of [`Proof::samplers`] for this build.
+pub(super) fn sampler_fingerprint() -> String {
+    crate::engine::fingerprint().iter().map(|byte| format!("{byte:02x}")).collect()
 }

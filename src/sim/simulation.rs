@@ -52,7 +52,12 @@ pub struct RunOptions<'a> {
     pub stop: Option<&'a AtomicBool>,
 }
 
-impl RunOptions<'_> {
+impl<'a> RunOptions<'a> {
+    /// The options of an untraced run that ends when `stop` is set.
+    pub(crate) fn cancellable(stop: &'a AtomicBool) -> RunOptions<'a> {
+        RunOptions { stop: Some(stop), ..RunOptions::default() }
+    }
+
     pub(super) fn is_stop_requested(&self) -> bool {
         self.stop.is_some_and(|stop| stop.load(Ordering::Relaxed))
     }

@@ -87,8 +87,11 @@ fn sweep_seeds_with(
 ) -> Result<Sweep, rayon::ThreadPoolBuildError> {
     let pool = rayon::ThreadPoolBuilder::new().num_threads(jobs).build()?;
     let round = SWEEP_BATCH_SEEDS_PER_THREAD * pool.current_num_threads() as u64;
-    let caught =
-        |seed| catch_unwind(AssertUnwindSafe(|| run_seed(seed))).unwrap_or_else(|panic| Err(panic_message(&*panic)));
+    let caught = |seed| {
+        catch_unwind(AssertUnwindSafe(|| run_seed(seed))).unwrap_or_else(|panic| {
+            Err(panic_message(&*panic).unwrap_or("the simulator panicked without a message").to_owned())
+        })
+    };
     let (mut all, mut digest) = (Sweep::default(), blake3::Hasher::new());
     let mut from = seeds.start;
     while from < seeds.end {
@@ -123,9 +126,9 @@ impl Sweep {
     }
 }
 
-fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {
-    let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
-    text.unwrap_or("the simulator panicked without a message").to_owned()
+/// The message of a panic that `catch_unwind` returned, if it has one.
+pub(crate) fn panic_message(panic: &(dyn std::any::Any + Send)) -> Option<&str> {
+    panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied())
 }
 
 #[cfg(test)]

@@ -10,10 +10,10 @@ use super::search::{FixSearch, TestedScenarioChanges};
 use super::trials::MultiSeedResults;
 use crate::prove::ask::ProveOptions;
 use crate::prove::assess::risk::StoredRisk;
-use crate::prove::explore::flaws;
 use crate::prove::findings::Problem;
+use crate::prove::proof::flaws;
 use crate::prove::report::Proof;
-use crate::prove::stored::batch::SearchFailure;
+use crate::prove::runs::batch::SearchFailure;
 use crate::sim::outcome::Verdict;
 
 /// The most full fault searches to run after the first. Each can reveal avoidable harm that earlier problems hid.

@@ -19,11 +19,11 @@ pub use result::{
     SeedResults as Came,
 };
 
-use super::explore::search::ENUMERATED_SEED;
 use super::findings::ProblemSubject;
+use super::options::ENUMERATED_SEED;
 use super::remedies::{Cause, SettingChange};
 use super::review::{self, AssumptionReview, ProgressAndCancellation};
-use super::stored::batch::{BatchRunner, ExecOptions, SearchFailure, catch_run_failure};
+use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_enumerated_run_failure};
 use crate::base::Collect;
 use crate::scenario::assumed::AssumptionTopic;
 use crate::scenario::{self, ObjectName, Scenario, Severity};
@@ -79,7 +79,7 @@ pub fn advise(plan: &Scenario, asked: &AdviseOptions, work: &mut ExecOptions<'_>
     let runner = BatchRunner::new(work)?;
     let stop = Some(runner.stop_flag());
     runner.report_progress("testing the unchanged scenario", 0, 0);
-    let review = catch_run_failure(ENUMERATED_SEED, Vec::new, || AssumptionReview::new(plan, ENUMERATED_SEED, stop))?;
+    let review = catch_enumerated_run_failure(|| AssumptionReview::new(plan, ENUMERATED_SEED, stop))?;
     let basis = review.scenario_to_simulate(plan);
     let mut search = FixSearch::new(&basis, CandidateFixRunner::new(&basis, &runner), &asked.keep, ENUMERATED_SEED);
     let mut unchanged = search.simulate_original_scenario()?;
@@ -113,8 +113,7 @@ pub fn advise(plan: &Scenario, asked: &AdviseOptions, work: &mut ExecOptions<'_>
         CandidateFixRunner::new(plan, &runner).scenario_with_changes(&search::effective_changes(&state.steps));
     let advised = review.scenario_to_simulate(changed.as_ref().unwrap_or(plan));
     let monitor = ProgressAndCancellation::new(stop, runner.work_for_nested_search().progress);
-    advice.caveats =
-        catch_run_failure(ENUMERATED_SEED, Vec::new, || review.caveats(&advised, advice.verdict, monitor))?;
+    advice.caveats = catch_enumerated_run_failure(|| review.caveats(&advised, advice.verdict, monitor))?;
     advice.verdict = advice.caveats.caveat_adjusted_verdict(advice.verdict);
     advice.existing_problems = sim::pre_upgrade_problems(&basis, ENUMERATED_SEED);
     advice.document = changed.as_ref().map(scenario::document).unwrap_or_default();

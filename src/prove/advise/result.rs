@@ -10,7 +10,7 @@ use super::trials::MultiSeedResults;
 use crate::base::{Collect, DynSort};
 use crate::prove::findings::{self, Problem, ProblemSubject};
 use crate::prove::remedies::{self, ScenarioIndex, SettingChange};
-use crate::prove::stored::batch::SearchFailure;
+use crate::prove::runs::batch::SearchFailure;
 use crate::scenario::{ObjectName, Scenario};
 use crate::sim::MODEL_VERSION;
 use crate::sim::caveats::Caveats;

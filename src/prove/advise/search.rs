@@ -12,7 +12,7 @@ use super::trials::{CandidateFixRunner, MultiSeedResults, none_if_cluster_never_
 use crate::base::{Collect, Span};
 use crate::prove::findings::{Problem, ProblemSubject};
 use crate::prove::remedies::{Remedy, ScenarioIndex, SettingChange, change};
-use crate::prove::stored::batch::SearchFailure;
+use crate::prove::runs::batch::SearchFailure;
 use crate::scenario::{Scenario, Severity};
 use crate::world::ids::AppId;
 

@@ -10,10 +10,10 @@ use crate::base::Collect;
 use crate::engine::Dist;
 use crate::prove::findings::{Problem, ProblemSubject, diagnose_problems};
 use crate::prove::remedies::{ScenarioIndex, SettingChange};
-use crate::prove::stored::batch::{BatchRunner, SearchFailure, catch_run_failure};
+use crate::prove::runs::batch::{BatchRunner, SearchFailure, run_seed_with_detail};
 use crate::scenario::{self, Scenario};
 use crate::sim::outcome::Verdict;
-use crate::sim::{self, Outcome, OutcomeDetailLevel, RunOptions};
+use crate::sim::{Outcome, OutcomeDetailLevel};
 use crate::world::ids::AppId;
 use crate::world::spec::OnSigterm;
 
@@ -132,11 +132,7 @@ impl<'p, 'c, 'a, 'w> CandidateFixRunner<'p, 'c, 'a, 'w> {
             if is_out_of_time() {
                 return Ok((MultiSeedResults::default(), 0));
             }
-            let watch = RunOptions { stop: Some(stop), ..RunOptions::default() };
-            let outcome = catch_run_failure(seed, Vec::new, || {
-                sim::run_with_detail_level(OutcomeDetailLevel::Findings, plans[at].0, seed, watch)
-            })?
-            .outcome;
+            let outcome = run_seed_with_detail(plans[at].0, seed, OutcomeDetailLevel::Findings, stop)?;
             Ok((MultiSeedResults::from_run(seed, &outcome, &indexes[at]), outcome.events))
         };
         let mut all = [(); N].map(|()| MultiSeedResults::default());

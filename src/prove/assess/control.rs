@@ -13,7 +13,7 @@ use super::outage;
 use super::unavoidable::FailoverReplay;
 use crate::base::{Collect, Span, Time, Version};
 use crate::fault::{FaultSpec, FaultTarget, Trigger};
-use crate::prove::explore::placement::TargetedFault;
+use crate::prove::placement::TargetedFault;
 use crate::scenario::{Scenario, SelectedStrategy};
 use crate::sim::result::workloads::ClientDisruption;
 use crate::sim::{RunError, RunOptions, Simulation, settles_within};

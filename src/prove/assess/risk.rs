@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::violations::{
+    FaultKeys, RiskPlotPoint, ViolatingRun, ViolationClass, ViolationGroup, ViolationKey, Violations,
+};
 pub use super::violations::{HarmMetric, HarmMetric as Measure};
-use super::violations::{RiskPlotPoint, ViolatingRun, ViolationClass, ViolationGroup, ViolationKey, Violations};
 use crate::base::{Collect, DynSort, Span, Time};
 use crate::observe::laws;
-use crate::prove::explore::windows::{FaultCategory, FaultCategorySample, VulnerableWindows};
 use crate::prove::probability;
-use crate::prove::stored::tally::FaultKeys;
 use crate::scenario::Scenario;
 use crate::statistics::binomial::clopper_pearson;
 
@@ -220,6 +220,38 @@ impl StoredRisk {
         };
         risks.iter().map(stored).collect_vec()
     }
+}
+
+/// A sampling stratum: one fault kind, on either control-plane nodes or all other targets.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct FaultCategory {
+    pub(crate) kind: String,
+    pub(crate) control_plane: bool,
+}
+
+impl FaultCategory {
+    pub(crate) fn of_violation(key: &ViolationKey) -> FaultCategory {
+        FaultCategory { kind: key.kinds.clone(), control_plane: key.control_plane }
+    }
+}
+
+/// The runs with randomly timed faults of one kind, on either control-plane nodes or all other targets.
+#[derive(Debug, Default)]
+pub(crate) struct FaultCategorySample {
+    pub(crate) targets: u64,
+    pub(crate) runs: u64,
+    pub(crate) violations: Violations,
+}
+
+/// The measured vulnerable windows: the periods of the upgrade in which a single fault causes a violation.
+#[derive(Debug, Default)]
+pub(crate) struct VulnerableWindows {
+    /// The length of the period, from time zero, over which the fault injections were spread.
+    pub(crate) injection_period: Span,
+    pub(crate) strata: BTreeMap<FaultCategory, FaultCategorySample>,
+    /// For how long a fault on one target causes each violation, found by moving the fault earlier and later. Covers
+    /// one such period, and only the violations that no randomly timed fault caused.
+    pub(crate) searched_durations: BTreeMap<ViolationKey, Span>,
 }
 
 impl Risks {

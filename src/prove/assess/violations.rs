@@ -7,7 +7,9 @@ use super::control::InjectedFault;
 use crate::base::{Collect, DynSort};
 use crate::fault::FaultTarget;
 use crate::observe::laws;
-use crate::prove::stored::tally::FaultKeys;
+
+/// The keys of a `[[fault]]`, each with its value as TOML.
+pub type FaultKeys = Vec<(String, String)>;
 
 /// Why a run did more harm than the same faults without an upgrade.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

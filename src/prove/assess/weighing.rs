@@ -8,7 +8,6 @@
 use serde::Serialize;
 
 use crate::base::{Collect, Span};
-use crate::prove::report::ProofStage;
 use crate::statistics::sequential::{TrialCounts, confidence_sequence};
 
 // The names of earlier releases.
@@ -47,7 +46,7 @@ pub struct FailureProbability {
 /// Combines the failure rates for up to `faults` faults into one probability. The error probability is split evenly
 /// among the intervals, so that all hold simultaneously.
 pub(in crate::prove) fn failure_probability(
-    stages: &[ProofStage],
+    sampled_runs: &[(u32, TrialCounts)],
     faults: u32,
     faults_per_hour: f64,
     confidence: f64,
@@ -57,10 +56,8 @@ pub(in crate::prove) fn failure_probability(
     let mean = faults_per_hour * hours;
     let each = 1.0 - (1.0 - confidence) / f64::from(faults + 1);
     let fails = |number: u32| {
-        let sampled = stages.iter().find(|stage| stage.faults == number && stage.rate.is_some());
-        sampled.map_or([0.0, 1.0], |stage| {
-            let count = TrialCounts { failed: stage.tally.refuted, runs: stage.tally.runs };
-            let interval = confidence_sequence(count, each);
+        sampled_runs.iter().find(|(faults, _)| *faults == number).map_or([0.0, 1.0], |(_, counts)| {
+            let interval = confidence_sequence(*counts, each);
             [interval.low, interval.high]
         })
     };

@@ -1,6 +1,4 @@
 //! Runs the variants of a scenario on the same seeds, and ranks them.
 
 pub mod compare;
-pub mod drawn;
 pub mod ranking;
-pub mod sweep;

@@ -10,11 +10,11 @@ use std::cmp::Ordering;
 use serde::Serialize;
 
 use super::compare::{PairedComparison, VariantResult, VariantRisk};
-use super::drawn::RunMetrics;
 use crate::base::{Collect, DynSort};
 use crate::prove::assess::cost::to_nanos;
 use crate::prove::assess::risk::Chance;
 use crate::prove::probability;
+use crate::prove::runs::drawn::RunMetrics;
 use crate::statistics::{holm, paired};
 
 // The names of earlier releases.

@@ -7,15 +7,18 @@
 use std::collections::BTreeMap;
 
 use super::instants::NearbyEvents;
-use super::placement::TargetedFault;
 use crate::base::{Collect, Id, IdVec, Name};
 use crate::engine::Draws;
 use crate::fault::{FaultTarget, UpgradeUnitRef};
+use crate::prove::options::ENUMERATED_SEED;
+use crate::prove::placement::TargetedFault;
 use crate::sim::scene::{FaultTargetState, RunSnapshot, equivalence_classes};
 use crate::sim::{Simulation, StartedPhase};
 use crate::world::ids::AppId;
 use crate::world::messages::fact::StepPhase;
 use crate::world::spec::Spec;
+
+pub use crate::prove::options::{InjectionCoverage, SearchOptions, Shard};
 
 // The names of earlier releases.
 pub use self::{InjectionCoverage as Reach, SearchOptions as Manner, Shard as Part};
@@ -24,58 +27,6 @@ pub use self::{InjectionCoverage as Reach, SearchOptions as Manner, Shard as Par
 const FULL_RUN_INJECTION_SAMPLE_SIZE: u64 = 64;
 /// If there are at most this many fault injections, all are simulated, which takes only seconds.
 const MAX_EXHAUSTIVE_FAULT_INJECTIONS: u64 = 40_000;
-
-/// Which fault injections are simulated, and for how long.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum InjectionCoverage {
-    /// Simulate a few of each group of equivalent faults until the cluster recovers, and a random sample to the end.
-    Classes,
-    /// Run every fault injection to the end of the upgrade.
-    Every,
-}
-
-/// Options for a proof (a search over seeds and faults): coverage, early termination and sharding.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SearchOptions {
-    /// Which fault injections are simulated.
-    pub reach: InjectionCoverage,
-    /// Whether to stop after the first batch of runs in which the upgrade fails, and report that run unminimized.
-    pub fail_fast: bool,
-    /// The shard of the search to run. Runs of other shards count as passing, so the result is no verdict: it only
-    /// stores results for merging the shards.
-    pub part: Option<Shard>,
-}
-
-/// One of several equal shards of a search over seeds and faults.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Shard {
-    /// The shard's number, starting at 1.
-    pub number: u32,
-    /// The total number of shards into which the search is split.
-    pub of: u32,
-}
-
-impl Shard {
-    /// Whether a batch belongs to this shard. Decided by the hash of its name, so that all processes agree.
-    pub(in crate::prove) fn shard_contains_batch(self, batch: &str) -> bool {
-        self.shard_contains_index(Name::new(batch).0)
-    }
-
-    /// Whether a seed of a comparison belongs to this shard. Seeds are assigned round-robin to balance the load.
-    pub(in crate::prove) fn shard_contains_seed(self, seed: u64) -> bool {
-        self.shard_contains_index(seed.saturating_sub(1))
-    }
-
-    fn shard_contains_index(self, number: u64) -> bool {
-        number % u64::from(self.of.max(1)) == u64::from(self.number.saturating_sub(1))
-    }
-}
-
-impl Default for SearchOptions {
-    fn default() -> SearchOptions {
-        SearchOptions { reach: InjectionCoverage::Classes, fail_fast: false, part: None }
-    }
-}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::prove) enum FaultInjectionRole {
@@ -146,7 +97,7 @@ impl EquivalenceClasses {
         injection_coverage: InjectionCoverage,
         targeted_faults: &[TargetedFault],
         spec: &Spec,
-        seed: u64,
+
         expected_injections: u64,
     ) -> EquivalenceClasses {
         let (mut kinds, mut targets) = (Vec::new(), Vec::new());
@@ -154,7 +105,7 @@ impl EquivalenceClasses {
             .iter()
             .map(|one| (index_or_push(&mut kinds, one.kind.entry.name), index_or_push(&mut targets, one.target)));
         let targeted_faults = places.collect_vec();
-        let mut draw = Draws::new(seed, 1).at(0, Name::new("a check of alike faults"), 0);
+        let mut draw = Draws::new(ENUMERATED_SEED, 1).at(0, Name::new("a check of alike faults"), 0);
         let drawn = (0..FULL_RUN_INJECTION_SAMPLE_SIZE).map(|_| draw.below(expected_injections)).collect_set();
         EquivalenceClasses {
             injection_coverage,

@@ -3,19 +3,22 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::alike::{EquivalenceClasses, FaultInjectionRole, InjectionCoverage, InjectionPoint};
+use super::alike::{EquivalenceClasses, FaultInjectionRole, InjectionPoint};
 use super::fault_order::FaultKindPass;
 use super::instants::{FAULT_OFFSET_FROM_CLUSTER_CHANGE, InjectionTimes};
-use super::placement::TargetedFault;
 use crate::base::{Collect, Span, Time};
 use crate::fault::{FaultSpec, Trigger};
 use crate::observe::failovers::ControlPlaneFailoverKind;
 use crate::prove::assess::classify::HarmClassifier;
 use crate::prove::assess::cost::to_nanos;
-use crate::prove::stored::batch::{SearchFailure, catch_run_failure};
+use crate::prove::options::{ENUMERATED_SEED, InjectionCoverage};
+use crate::prove::placement::TargetedFault;
+use crate::prove::runs::batch::{RunResult, SearchFailure, catch_enumerated_run_failure, catch_run_failure, run_seed};
+use crate::prove::runs::tally::RunSummary;
 use crate::scenario::Scenario;
 use crate::sim::{
-    self, FaultFreeReference, Outcome, PauseReason, RecoveryCheckGranularity, RunOptions, Simulation, StartedPhase,
+    FaultFreeReference, FinishedRun, Outcome, PauseReason, RecoveryCheckGranularity, RunOptions, Simulation,
+    StartedPhase,
 };
 use crate::world::messages::fact::StepPhase;
 
@@ -27,13 +30,52 @@ pub const MAX_EXHAUSTIVE_INJECTIONS: u64 = 400_000;
 /// The most fault injections that are enumerated when equivalence classes reduce the number of runs.
 const MAX_GROUPED_FAULT_INJECTIONS: u64 = 100_000_000;
 
-pub(crate) struct SingleFaultContext<'a> {
-    /// The scenario, with the pass criteria for runs with one fault.
+/// The inputs of a search that injects faults systematically into the run with [`ENUMERATED_SEED`].
+#[derive(Clone, Copy)]
+pub(crate) struct FaultEnumeration<'a> {
+    /// The scenario, with the pass criteria for the number of faults in each run.
     pub(crate) scenario: &'a Scenario,
     pub(crate) classifier: &'a HarmClassifier,
-    pub(crate) seed: u64,
     pub(crate) targeted_faults: &'a [TargetedFault],
-    /// The full specification of each of `targeted_faults`, cached because its default settings are parsed from text.
+    pub(crate) coverage: InjectionCoverage,
+    pub(crate) stop: &'a AtomicBool,
+}
+
+impl FaultEnumeration<'_> {
+    pub(super) fn start_fault_free_run(&self) -> Result<Simulation, SearchFailure> {
+        catch_enumerated_run_failure(|| Simulation::new(self.scenario, ENUMERATED_SEED, false))
+    }
+
+    pub(super) fn new_equivalence_classes(&self, expected_injections: u64) -> EquivalenceClasses {
+        EquivalenceClasses::new(self.coverage, self.targeted_faults, &self.scenario.spec, expected_injections)
+    }
+
+    /// Simulates and classifies the run that `make_fork` returns, which has `faults`. With a fault-free `reference`,
+    /// the run may stop early once the cluster has recovered.
+    pub(super) fn simulate_fork(
+        &self,
+        make_fork: &dyn Fn() -> Simulation,
+        faults: &[(&FaultSpec, Time)],
+        reference: Option<&FaultFreeReference>,
+    ) -> RunResult {
+        let FaultEnumeration { scenario, classifier, stop, .. } = *self;
+        let keys = || faults.iter().map(|(fault, _)| fault.keys(&scenario.spec)).collect_vec();
+        let (fork, options) = (|| make_fork().with_summary_statistics_only(), RunOptions::cancellable(stop));
+        catch_run_failure(ENUMERATED_SEED, keys, || {
+            let recovered = reference.map(|reference| fork().run_until_recovered(scenario, reference, options));
+            let (run, stopped_early) = match recovered.transpose()?.flatten() {
+                Some(ended) => ended,
+                None => (fork().complete(scenario, options)?, false),
+            };
+            let summary = RunSummary::from_classified_outcome(run.outcome, faults, classifier, &scenario.spec, stop)?;
+            Ok(if stopped_early { summary.mark_stopped_early() } else { summary })
+        })
+    }
+}
+
+pub(crate) struct SingleFaultContext<'a> {
+    pub(super) inputs: FaultEnumeration<'a>,
+    /// The full specification of each targeted fault, cached because its default settings are parsed from text.
     faults: Vec<FaultSpec>,
     pub(crate) injection_points: InjectionTimes,
     /// The periods of the fault-free run in which a fault is most likely to matter, by label.
@@ -46,54 +88,38 @@ pub(crate) struct SingleFaultContext<'a> {
 
 impl<'a> SingleFaultContext<'a> {
     /// Runs the scenario without faults to find the times at which to inject them.
-    pub(crate) fn from_fault_free_run(
-        plan: &'a Scenario,
-        classifier: &'a HarmClassifier,
-        seed: u64,
-        targeted_faults: &'a [TargetedFault],
-        injection_coverage: InjectionCoverage,
-        stop: &AtomicBool,
-    ) -> Result<SingleFaultContext<'a>, SearchFailure> {
-        let watch = RunOptions { stop: Some(stop), ..RunOptions::default() };
-        let ran = catch_run_failure(seed, Vec::new, || sim::run(plan, seed, RunOptions { trace: true, ..watch }))?;
-        let activities = failover_and_drain_periods(&ran.outcome);
-        let instants = ran.trace.map(|trace| InjectionTimes::of(&ran.outcome, &trace)).unwrap_or_default();
-        let all = instants.count() * targeted_faults.len() as u64;
-        let grain = if all > MAX_EXHAUSTIVE_INJECTIONS {
-            RecoveryCheckGranularity::WorkloadRedundancy
-        } else {
-            RecoveryCheckGranularity::PodsPerNode
+    pub(crate) fn from_fault_free_run(inputs: FaultEnumeration<'a>) -> Result<SingleFaultContext<'a>, SearchFailure> {
+        let FaultEnumeration { scenario, targeted_faults, stop, .. } = inputs;
+        let FinishedRun { outcome, trace } = run_seed(scenario, ENUMERATED_SEED, true, stop)?;
+        let injection_points = trace.map(|trace| InjectionTimes::of(&outcome, &trace)).unwrap_or_default();
+        let injections = injection_points.count() * targeted_faults.len() as u64;
+        let granularity = match injections > MAX_EXHAUSTIVE_INJECTIONS {
+            true => RecoveryCheckGranularity::WorkloadRedundancy,
+            false => RecoveryCheckGranularity::PodsPerNode,
         };
-        let (most, calm) = match injection_coverage {
+        let options = RunOptions::cancellable(stop);
+        let record = || FaultFreeReference::record_fault_free_run(scenario, ENUMERATED_SEED, granularity, options);
+        let (max_injections, fault_free_health) = match inputs.coverage {
             InjectionCoverage::Every => (MAX_EXHAUSTIVE_INJECTIONS, None),
-            InjectionCoverage::Classes => (
-                MAX_GROUPED_FAULT_INJECTIONS,
-                catch_run_failure(seed, Vec::new, || {
-                    FaultFreeReference::record_fault_free_run(plan, seed, grain, watch)
-                })?,
-            ),
+            InjectionCoverage::Classes => (MAX_GROUPED_FAULT_INJECTIONS, catch_enumerated_run_failure(record)?),
         };
-        let faults = targeted_faults.iter().map(|one| one.when(Trigger::At(Time::ZERO))).collect_vec();
         Ok(SingleFaultContext {
-            scenario: plan,
-            classifier,
-            seed,
-            targeted_faults,
-            faults,
-            injection_points: instants,
-            notable_periods: activities,
-            stride: all.div_ceil(most).max(1),
-            fault_free_health: calm,
+            inputs,
+            faults: targeted_faults.iter().map(|fault| fault.when(Trigger::At(Time::ZERO))).collect_vec(),
+            injection_points,
+            notable_periods: failover_and_drain_periods(&outcome),
+            stride: injections.div_ceil(max_injections).max(1),
+            fault_free_health,
         })
     }
 
     pub(crate) fn fault_spec(&self, injection: &FaultInjection) -> FaultSpec {
-        FaultSpec { trigger: injection.1, ..self.faults[injection.0].clone() }
+        FaultSpec { trigger: injection.trigger, ..self.faults[injection.fault_index].clone() }
     }
 
     /// The approximate number of fault injections that will be enumerated.
     pub(crate) fn injection_count(&self) -> u64 {
-        self.injection_points.count() / self.stride * self.targeted_faults.len() as u64
+        self.injection_points.count() / self.stride * self.inputs.targeted_faults.len() as u64
     }
 }
 
@@ -114,8 +140,12 @@ fn failover_and_drain_periods(outcome: &Outcome) -> Vec<(&'static str, Vec<(Time
     ]
 }
 
-/// One fault injection: the index of the fault and its trigger.
-pub(crate) struct FaultInjection(usize, Trigger);
+#[derive(Clone, Copy)]
+pub(crate) struct FaultInjection {
+    /// The index in [`FaultEnumeration::targeted_faults`].
+    fault_index: usize,
+    trigger: Trigger,
+}
 
 /// A copy of the fault-free run, paused just before a fault injection time, and the faults to inject there.
 pub(crate) struct PausedRunFork {
@@ -146,7 +176,7 @@ impl PausedRunFork {
 
     /// Identifies the run that a fault injection produces. Upgrade phases that start together share one run.
     pub(crate) const fn run_deduplication_key(&self, injection: &FaultInjection) -> (u64, usize) {
-        (self.first_point_index, injection.0)
+        (self.first_point_index, injection.fault_index)
     }
 
     pub(crate) fn with_fault(&self, fault: &FaultSpec) -> Simulation {
@@ -189,24 +219,16 @@ pub(crate) struct RunForkGenerator<'a> {
 impl<'a> RunForkGenerator<'a> {
     pub(crate) fn new(
         context: &'a SingleFaultContext<'a>,
-        injection_coverage: InjectionCoverage,
         fault_pass: FaultKindPass,
     ) -> Result<RunForkGenerator<'a>, SearchFailure> {
-        let mut run =
-            catch_run_failure(context.seed, Vec::new, || Simulation::new(context.scenario, context.seed, false))?;
-        let classes = EquivalenceClasses::new(
-            injection_coverage,
-            context.targeted_faults,
-            &context.scenario.spec,
-            context.seed,
-            context.injection_count(),
-        );
+        let mut run = context.inputs.start_fault_free_run()?;
+        let classes = context.inputs.new_equivalence_classes(context.injection_count());
         let at_start = run.scheduled_event_count();
         let changes = context.injection_points.changes.iter().enumerate();
         let due = changes
             .map(|(place, at)| ((*at, at_start), vec![PendingInjectionPoint::LeaderOrEndpointChange(place)]))
             .collect_map();
-        let taken = context.targeted_faults.iter().map(|aimed| fault_pass.includes(aimed.kind)).collect_vec();
+        let taken = context.inputs.targeted_faults.iter().map(|aimed| fault_pass.includes(aimed.kind)).collect_vec();
         Ok(RunForkGenerator {
             context,
             classes,
@@ -229,17 +251,12 @@ impl<'a> RunForkGenerator<'a> {
 
     /// Returns the next paused copies of the fault-free run, until they hold `size` faults that stand for groups of
     /// equivalent ones, or the search is cancelled. `None` when there are no more.
-    pub(crate) fn next_batch(
-        &mut self,
-        size: usize,
-        stop: &AtomicBool,
-    ) -> Result<Option<Vec<PausedRunFork>>, SearchFailure> {
+    pub(crate) fn next_batch(&mut self, size: usize) -> Result<Option<Vec<PausedRunFork>>, SearchFailure> {
+        let FaultEnumeration { scenario, stop, .. } = self.context.inputs;
         let (mut batch, mut standing) = (Vec::new(), 0);
         while batch.len() < MAX_RUN_FORKS_PER_BATCH && standing < size && !stop.load(Ordering::Relaxed) {
             let until = self.pending_points.first_key_value().map_or(Time::NEVER, |((at, _), _)| *at);
-            let fork = match catch_run_failure(self.context.seed, Vec::new, || {
-                self.fault_free_run.advance(self.context.scenario, until)
-            })? {
+            let fork = match catch_enumerated_run_failure(|| self.fault_free_run.advance(scenario, until))? {
                 PauseReason::Ended => return Ok((!batch.is_empty()).then_some(batch)),
                 PauseReason::Moment => self
                     .pending_points
@@ -293,15 +310,16 @@ impl<'a> RunForkGenerator<'a> {
         for (trigger, lots) in triggers.into_iter().zip(self.classes.select_injections(&self.fault_free_run, &moments))
         {
             for (aimed, lot) in lots.into_iter().enumerate().filter(|(aimed, _)| self.is_fault_in_pass[*aimed]) {
+                let injection = FaultInjection { fault_index: aimed, trigger };
                 self.enumerated_injections += 1;
                 match lot {
                     FaultInjectionRole::Representative => {
                         self.representative_count += 1;
                         if self.representative_count.is_multiple_of(self.sampling_stride) {
-                            standing.push(FaultInjection(aimed, trigger));
+                            standing.push(injection);
                         }
                     }
-                    FaultInjectionRole::CrossCheck => sample.push(FaultInjection(aimed, trigger)),
+                    FaultInjectionRole::CrossCheck => sample.push(injection),
                     FaultInjectionRole::Skipped => self.skipped_injections += 1,
                 }
             }
@@ -341,34 +359,42 @@ impl PendingInjectionPoint {
     }
 }
 
+/// Calls `test` with the single faults of one kind in the scenario `book-ch18`.
+#[cfg(test)]
+pub(super) fn with_book_scenario(kind: &str, coverage: InjectionCoverage, test: fn(&SingleFaultContext<'_>)) {
+    let text = crate::scenario::shipped::find("book-ch18").unwrap().text;
+    let scenario = &crate::scenario::parse("book.toml", text, &[], None).unwrap();
+    let kinds = crate::prove::ask::kinds(&[kind.to_owned()]).unwrap();
+    let targeted_faults = &TargetedFault::all(&kinds, &scenario.spec);
+    let (classifier, stop) = (&HarmClassifier::new(scenario, 1), &AtomicBool::new(false));
+    let inputs = FaultEnumeration { scenario, classifier, targeted_faults, coverage, stop };
+    test(&SingleFaultContext::from_fault_free_run(inputs).unwrap());
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scenario::{self, shipped};
+    use crate::sim;
 
     #[test]
     fn a_forked_run_equals_a_full_run_with_the_same_fault() {
-        let plan = scenario::parse("book.toml", shipped::find("book-ch18").unwrap().text, &[], None).unwrap();
-        let kinds = crate::prove::ask::kinds(&["orchestrator-crash".to_owned()]).unwrap();
-        let (aimed, classifier, stop) =
-            (TargetedFault::all(&kinds, &plan.spec), HarmClassifier::new(&plan, 1), AtomicBool::new(false));
-        let context =
-            SingleFaultContext::from_fault_free_run(&plan, &classifier, 1, &aimed, InjectionCoverage::Every, &stop)
-                .unwrap();
-        let mut forks = RunForkGenerator::new(&context, InjectionCoverage::Every, FaultKindPass::All).unwrap();
-        while let Some(batch) = forks.next_batch(usize::MAX, &stop).unwrap() {
-            for (fork, placed) in batch.iter().flat_map(PausedRunFork::representative_injections) {
-                let mut own = plan.clone();
-                own.faults.push(context.fault_spec(placed));
-                let whole = sim::run(&own, 1, RunOptions::default()).unwrap().outcome;
-                let branch = fork
-                    .with_fault(&context.fault_spec(placed))
-                    .complete(&plan, RunOptions::default())
-                    .unwrap()
-                    .outcome;
-                assert_eq!(branch.digest, whole.digest, "{:?}", placed.1);
+        with_book_scenario("orchestrator-crash", InjectionCoverage::Every, |context| {
+            let plan = context.inputs.scenario;
+            let mut forks = RunForkGenerator::new(context, FaultKindPass::All).unwrap();
+            while let Some(batch) = forks.next_batch(usize::MAX).unwrap() {
+                for (fork, placed) in batch.iter().flat_map(PausedRunFork::representative_injections) {
+                    let mut own = plan.clone();
+                    own.faults.push(context.fault_spec(placed));
+                    let whole = sim::run(&own, 1, RunOptions::default()).unwrap().outcome;
+                    let branch = fork
+                        .with_fault(&context.fault_spec(placed))
+                        .complete(plan, RunOptions::default())
+                        .unwrap()
+                        .outcome;
+                    assert_eq!(branch.digest, whole.digest, "{:?}", placed.trigger);
+                }
             }
-        }
-        assert!(forks.enumerated_injections > 150, "{}", forks.enumerated_injections);
+            assert!(forks.enumerated_injections > 150, "{}", forks.enumerated_injections);
+        });
     }
 }

@@ -2,15 +2,11 @@
 
 pub mod alike;
 mod fault_order;
-pub(super) mod flaws;
-mod forks;
+pub(super) mod forks;
 pub mod instants;
 pub mod pairs;
-pub mod placement;
 pub mod sampled;
 pub(super) mod screening;
-pub mod search;
 pub mod shortcuts;
 pub mod singles;
-mod summary;
 pub(super) mod windows;

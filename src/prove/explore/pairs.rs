@@ -5,21 +5,18 @@
 //! fault causes. Each pair runs once, in time order. Unless all pairs are requested, equivalent first and second faults
 //! are represented by a few of their class.
 
-use std::sync::atomic::AtomicBool;
-
-use super::alike::{EquivalenceClasses, FaultInjectionRole, InjectionCoverage, InjectionPoint};
-use super::placement::TargetedFault;
-use super::singles::simulate_fork;
-use crate::base::{Collect, Name, Time};
+use super::alike::{EquivalenceClasses, FaultInjectionRole, InjectionPoint};
+use super::forks::FaultEnumeration;
+use crate::base::{Collect, Name, Span, Time};
 use crate::engine::Draws;
 use crate::fault::{FaultSpec, Trigger};
-use crate::prove::assess::classify::HarmClassifier;
+use crate::prove::options::{ENUMERATED_SEED, InjectionCoverage};
 use crate::prove::progress;
-use crate::prove::stored::batch::{
-    BatchRunner, RunResult, SearchFailure, aggregate_runs, catch_run_failure, none_if_timed_out,
+use crate::prove::runs::batch::{
+    BatchRunner, RunResult, SearchFailure, aggregate_runs, catch_enumerated_run_failure, catch_run_failure,
+    none_if_timed_out,
 };
-use crate::prove::stored::tally::{BatchResult, RunAggregator, RunTotals};
-use crate::scenario::Scenario;
+use crate::prove::runs::tally::{BatchResult, RunAggregator, RunTotals};
 use crate::sim::{FaultFreeReference, PauseReason, Simulation, StartedPhase};
 
 // The names of earlier releases.
@@ -52,167 +49,121 @@ impl FaultPairResults {
     }
 }
 
-/// The first fault of a pair: the index of a paused run, the phase that has just started in it, and the fault's index.
+/// The first fault of a pair, which is injected at the start of `phase`.
 struct FirstFaultOfPair {
+    /// Selects the copy of the fault-free run that is paused at the start of `phase`.
     paused_run_index: usize,
-    started_phase: StartedPhase,
+    phase: StartedPhase,
     fault_index: usize,
 }
 
-/// Simulates pairs of faults systematically. `plan` must have the pass criteria for two faults.
 pub(in crate::prove) fn enumerate_fault_pairs(
-    plan: &Scenario,
-    seed: u64,
-    classifier: &HarmClassifier,
-    targeted_faults: &[TargetedFault],
-    injection_coverage: InjectionCoverage,
+    inputs: FaultEnumeration<'_>,
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<FaultPairResults, SearchFailure> {
-    let calm = match injection_coverage {
-        InjectionCoverage::Classes => catch_run_failure(seed, Vec::new, || FaultFreeReference::of(plan, seed))?,
+    let scenario = inputs.scenario;
+    let reference = match inputs.coverage {
+        InjectionCoverage::Classes => {
+            catch_enumerated_run_failure(|| FaultFreeReference::of(scenario, ENUMERATED_SEED))?
+        }
         InjectionCoverage::Every => None,
     };
-    let calm = calm.as_ref();
-    let mut classes = EquivalenceClasses::new(injection_coverage, targeted_faults, &plan.spec, seed, u64::MAX);
-    let mut run = catch_run_failure(seed, Vec::new, || Simulation::new(plan, seed, false))?;
-    let (mut sum, mut number, mut complete, mut instants, mut firsts) = (RunAggregator::default(), 0, true, 0, 0);
-    let mut waiting: (Vec<Simulation>, Vec<FirstFaultOfPair>) = (Vec::new(), Vec::new());
+    let search = FaultPairSearch { inputs, reference };
+    let (mut classes, mut run) = (inputs.new_equivalence_classes(u64::MAX), inputs.start_fault_free_run()?);
+    let (mut totals, mut batch_number, mut complete) = (RunAggregator::default(), 0, true);
+    let (mut instants, mut firsts) = (0, 0);
+    let (mut paused_runs, mut waiting) = (Vec::new(), Vec::new());
     loop {
-        let held = catch_run_failure(seed, Vec::new, || run.advance(plan, Time::NEVER))?;
-        let ended = !matches!(held, PauseReason::Phases(_));
-        if let PauseReason::Phases(begun) = held {
-            for begun in begun.into_iter().filter(|begun| begun.unit.is_some()) {
+        let pause = catch_enumerated_run_failure(|| run.advance(scenario, Time::NEVER))?;
+        let ended = !matches!(pause, PauseReason::Phases(_));
+        if let PauseReason::Phases(phases) = pause {
+            for phase in phases.into_iter().filter(|phase| phase.unit.is_some()) {
                 instants += 1;
-                let firsts = faults_to_inject(&mut classes, &run, &begun);
-                if !firsts.is_empty() {
-                    waiting.0.push(run.clone());
-                    let held = waiting.0.len() - 1;
-                    waiting.1.extend(firsts.into_iter().map(|aimed| FirstFaultOfPair {
-                        paused_run_index: held,
-                        started_phase: begun,
-                        fault_index: aimed,
-                    }));
-                }
+                let (faults, paused_run_index) = (faults_to_inject(&mut classes, &run, &phase), paused_runs.len());
+                paused_runs.extend((!faults.is_empty()).then(|| run.clone()));
+                waiting.extend(faults.iter().map(|&fault_index| FirstFaultOfPair {
+                    paused_run_index,
+                    phase,
+                    fault_index,
+                }));
             }
         }
-        while waiting.1.len() >= FIRST_FAULTS_PER_BATCH || ended && !waiting.1.is_empty() {
-            if runner.poll_is_out_of_time() || sum.so_far().refuted > 0 {
+        while waiting.len() >= FIRST_FAULTS_PER_BATCH || ended && !waiting.is_empty() {
+            if runner.poll_is_out_of_time() || totals.so_far().refuted > 0 {
                 complete = false;
                 break;
             }
-            let batch = waiting.1.drain(..FIRST_FAULTS_PER_BATCH.min(waiting.1.len())).collect_vec();
+            let batch = waiting.drain(..FIRST_FAULTS_PER_BATCH.min(waiting.len())).collect_vec();
             firsts += batch.len() as u64;
-            runner.report_progress(progress::FAULT_PAIR_PROGRESS_LABEL, sum.so_far().runs, 0);
-            let copies = &waiting.0;
-            let stop = runner.stop_flag();
-            let tally = runner.run_or_load_batch(&format!("pairs/{number}"), 0, |runner| {
-                let context = FaultPairSearch {
-                    plan,
-                    seed,
-                    classifier,
-                    fault_free_health: calm,
-                    targeted_faults,
-                    injection_coverage,
-                    stop,
-                };
-                let all = |first: &FirstFaultOfPair| {
-                    context.run_pairs_with_first_fault(&copies[first.paused_run_index], first)
-                };
-                let found = runner.map_parallel(&batch, all);
-                aggregate_runs(found.into_iter().flatten())
+            runner.report_progress(progress::FAULT_PAIR_PROGRESS_LABEL, totals.so_far().runs, 0);
+            let run_pairs = |first: &FirstFaultOfPair| {
+                search.run_pairs_with_first_fault(&paused_runs[first.paused_run_index], first)
+            };
+            let result = runner.run_or_load_batch(&format!("pairs/{batch_number}"), 0, |runner| {
+                aggregate_runs(runner.map_parallel(&batch, run_pairs).into_iter().flatten())
             });
-            let Some(BatchResult { tally, .. }) = none_if_timed_out(tally)? else {
+            let Some(BatchResult { tally, .. }) = none_if_timed_out(result)? else {
                 complete = false;
                 break;
             };
-            sum.add_tally(&tally);
-            number += 1;
+            totals.add_tally(&tally);
+            batch_number += 1;
         }
         if ended || !complete {
-            return Ok(FaultPairResults {
-                instants,
-                aimed: targeted_faults.len() as u64,
-                firsts,
-                tally: sum.finish(),
-                complete,
-            });
+            let aimed = inputs.targeted_faults.len() as u64;
+            return Ok(FaultPairResults { instants, aimed, firsts, tally: totals.finish(), complete });
         }
-        if waiting.1.is_empty() {
-            waiting.0.clear();
+        if waiting.is_empty() {
+            paused_runs.clear();
         }
     }
 }
 
 /// The indices of the faults to inject at the start of this phase, without those skipped as equivalent.
-fn faults_to_inject(classes: &mut EquivalenceClasses, run: &Simulation, started_phase: &StartedPhase) -> Vec<usize> {
-    let lots = classes.select_injections(
-        run,
-        &[InjectionPoint { started_phase: Some(started_phase), position_in_phase: 0, adjacent_change: None }],
-    );
-    let lots = lots.into_iter().flatten().enumerate();
-    lots.filter(|(_, lot)| *lot != FaultInjectionRole::Skipped).map(|(place, _)| place).collect_vec()
-}
-
-fn phase_trigger(started_phase: &StartedPhase) -> Option<Trigger> {
-    started_phase.unit.map(|unit| Trigger::Phase { unit, phase: started_phase.phase, offset: crate::base::Span::ZERO })
+fn faults_to_inject(classes: &mut EquivalenceClasses, run: &Simulation, phase: &StartedPhase) -> Vec<usize> {
+    let point = InjectionPoint { started_phase: Some(phase), position_in_phase: 0, adjacent_change: None };
+    let roles = classes.select_injections(run, &[point]).into_iter().flatten().enumerate();
+    roles.filter(|(_, role)| *role != FaultInjectionRole::Skipped).map(|(index, _)| index).collect_vec()
 }
 
 struct FaultPairSearch<'a> {
-    plan: &'a Scenario,
-    seed: u64,
-    classifier: &'a HarmClassifier,
+    inputs: FaultEnumeration<'a>,
     /// The fault-free reference run, if runs may stop early once they have recovered.
-    fault_free_health: Option<&'a FaultFreeReference>,
-    targeted_faults: &'a [TargetedFault],
-    injection_coverage: InjectionCoverage,
-    stop: &'a AtomicBool,
+    reference: Option<FaultFreeReference>,
 }
 
 impl FaultPairSearch<'_> {
-    fn run_pairs_with_first_fault(&self, paused_run: &Simulation, first: &FirstFaultOfPair) -> Vec<RunResult> {
-        let Some(trigger) = phase_trigger(&first.started_phase) else { return Vec::new() };
-        let one = (self.targeted_faults[first.fault_index].when(trigger), first.started_phase.at);
-        let mut ran = Vec::new();
-        let done = catch_run_failure(
-            self.seed,
-            || vec![one.0.keys(&self.plan.spec)],
-            || {
-                let mut run = paused_run.clone();
-                run.add_fault(one.0.clone(), Some(one.1));
-                let mut classes = EquivalenceClasses::new(
-                    self.injection_coverage,
-                    self.targeted_faults,
-                    &self.plan.spec,
-                    self.seed,
-                    u64::MAX,
-                );
-                // Simultaneous faults are paired only in catalog order, so that no pair runs twice.
-                let later = faults_to_inject(&mut classes, &run, &first.started_phase)
-                    .into_iter()
-                    .filter(|place| *place > first.fault_index);
-                for second in later {
-                    ran.push(self.run_pair(&run, &one.0, one.1, second, &first.started_phase));
-                }
-                while let PauseReason::Phases(begun) = run.advance(self.plan, Time::NEVER)? {
-                    for begun in begun.iter().filter(|begun| begun.unit.is_some()) {
-                        for second in faults_to_inject(&mut classes, &run, begun) {
-                            ran.push(self.run_pair(&run, &one.0, one.1, second, begun));
-                        }
-                    }
-                }
-                Ok(())
-            },
-        );
-        if let Err(failed) = done {
-            ran.push(Err(failed));
-        }
-        ran
+    /// The fault, triggered by the start of `phase`. `None` if a trigger cannot refer to the phase's node.
+    fn fault_at_phase_start(&self, fault_index: usize, phase: &StartedPhase) -> Option<FaultSpec> {
+        let trigger = Trigger::Phase { unit: phase.unit?, phase: phase.phase, offset: Span::ZERO };
+        Some(self.inputs.targeted_faults[fault_index].when(trigger))
     }
 
-    /// Whether this fault pair is sampled to run to the end, to verify that stopping early is safe.
-    fn is_sampled_for_full_run(&self, at: Time, second_fault_index: usize, started_phase: &StartedPhase) -> bool {
-        let pair = Name::new("a check of pairs").part(at.nanos()).part(started_phase.at.nanos());
-        Draws::new(self.seed, 1).at(0, pair, second_fault_index as u64).below(FULL_RUN_ONE_IN_N_FAULT_PAIRS) == 0
+    fn run_pairs_with_first_fault(&self, paused_run: &Simulation, first: &FirstFaultOfPair) -> Vec<RunResult> {
+        let Some(fault) = self.fault_at_phase_start(first.fault_index, &first.phase) else { return Vec::new() };
+        let (scenario, at, mut results) = (self.inputs.scenario, first.phase.at, Vec::new());
+        let run_pairs = || {
+            let mut run = paused_run.clone();
+            run.add_fault(fault.clone(), Some(at));
+            let mut classes = self.inputs.new_equivalence_classes(u64::MAX);
+            let simultaneous = faults_to_inject(&mut classes, &run, &first.phase);
+            // Pair the first fault only with simultaneous faults of a higher index, so that no pair runs twice.
+            for second in simultaneous.into_iter().filter(|index| *index > first.fault_index) {
+                results.push(self.run_pair(&run, &fault, at, second, &first.phase));
+            }
+            while let PauseReason::Phases(phases) = run.advance(scenario, Time::NEVER)? {
+                for phase in phases.iter().filter(|phase| phase.unit.is_some()) {
+                    for second in faults_to_inject(&mut classes, &run, phase) {
+                        results.push(self.run_pair(&run, &fault, at, second, phase));
+                    }
+                }
+            }
+            Ok(())
+        };
+        if let Err(failure) = catch_run_failure(ENUMERATED_SEED, || vec![fault.keys(&scenario.spec)], run_pairs) {
+            results.push(Err(failure));
+        }
+        results
     }
 
     /// Adds the second fault to a copy of `run`, which already has the first fault, and simulates the copy.
@@ -220,23 +171,23 @@ impl FaultPairSearch<'_> {
         &self,
         run: &Simulation,
         first: &FaultSpec,
-        at: Time,
-        second_fault_index: usize,
-        started_phase: &StartedPhase,
+        first_at: Time,
+        second_index: usize,
+        phase: &StartedPhase,
     ) -> RunResult {
-        let Some(trigger) = phase_trigger(started_phase) else { return Err(SearchFailure::Stopped) };
-        let other = self.targeted_faults[second_fault_index].when(trigger);
-        let keys = || vec![first.keys(&self.plan.spec), other.keys(&self.plan.spec)];
-        let calm =
-            self.fault_free_health.filter(|_| !self.is_sampled_for_full_run(at, second_fault_index, started_phase));
-        let faults = [(first, at), (&other, started_phase.at)];
-        let branch = || {
+        let Some(second) = self.fault_at_phase_start(second_index, phase) else { return Err(SearchFailure::Stopped) };
+        let reference = self.reference.as_ref().filter(|_| !is_sampled_for_full_run(first_at, second_index, phase.at));
+        let make_fork = || {
             let mut run = run.clone();
-            run.add_fault(other.clone(), Some(started_phase.at));
+            run.add_fault(second.clone(), Some(phase.at));
             run
         };
-        catch_run_failure(self.seed, keys, || {
-            simulate_fork(branch, &faults, self.plan, self.classifier, calm, self.stop)
-        })
+        self.inputs.simulate_fork(&make_fork, &[(first, first_at), (&second, phase.at)], reference)
     }
+}
+
+/// Whether this fault pair is sampled to run to the end, to verify that stopping early is safe.
+fn is_sampled_for_full_run(first_at: Time, second_index: usize, second_at: Time) -> bool {
+    let pair = Name::new("a check of pairs").part(first_at.nanos()).part(second_at.nanos());
+    Draws::new(ENUMERATED_SEED, 1).at(0, pair, second_index as u64).below(FULL_RUN_ONE_IN_N_FAULT_PAIRS) == 0
 }

@@ -6,14 +6,14 @@
 use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::placement::TargetedFault;
 use crate::base::{Collect, DynSort, Name, Time};
 use crate::engine::Draws;
 use crate::fault::{FaultSpec, Trigger};
 use crate::prove::assess::classify::HarmClassifier;
+use crate::prove::placement::TargetedFault;
 use crate::prove::progress;
-use crate::prove::stored::batch::{BatchRunner, RunResult, SearchFailure, catch_run_failure, none_if_timed_out};
-use crate::prove::stored::tally::{BatchResult, RunAggregator, RunSummary, RunTotals};
+use crate::prove::runs::batch::{BatchRunner, RunResult, SearchFailure, catch_run_failure, none_if_timed_out};
+use crate::prove::runs::tally::{BatchResult, RunAggregator, RunSummary, RunTotals};
 use crate::scenario::Scenario;
 use crate::sim::{RunOptions, Simulation};
 use crate::statistics::sequential::{Decision, RateTest, TrialCounts};
@@ -37,7 +37,7 @@ pub struct SamplingResult {
 }
 
 pub(in crate::prove) struct SamplingOptions<'a> {
-    pub(in crate::prove) runner: FaultedRunSimulator<'a>,
+    pub(in crate::prove) simulator: FaultedRunSimulator<'a>,
     pub(in crate::prove) fault_count: u32,
     pub(in crate::prove) test: RateTest,
     /// The possible targets, grouped by fault kind.
@@ -76,7 +76,9 @@ impl SeedSampler {
                 let batch = (from..=to).collect_vec();
                 let (earliest, latest) = options.injection_period;
                 let drawn = |seed: &u64| {
-                    options.runner.run(*seed, &sample_faults(*seed, faults, options.targets_by_kind, earliest, latest))
+                    options
+                        .simulator
+                        .run(*seed, &sample_faults(*seed, faults, options.targets_by_kind, earliest, latest))
                 };
                 sum_until_rate_test_decides(
                     runner.map_parallel(&batch, drawn),
@@ -140,7 +142,7 @@ fn sum_until_rate_test_decides(
 #[derive(Clone, Copy)]
 pub(in crate::prove) struct FaultedRunSimulator<'a> {
     /// The scenario, with the pass criteria for the number of injected faults.
-    pub(in crate::prove) plan: &'a Scenario,
+    pub(in crate::prove) scenario: &'a Scenario,
     /// Compares failing runs with control runs (same faults, no upgrade). `None` for runs without faults.
     pub(in crate::prove) classifier: Option<&'a HarmClassifier>,
     pub(in crate::prove) stop: &'a AtomicBool,
@@ -148,25 +150,23 @@ pub(in crate::prove) struct FaultedRunSimulator<'a> {
 
 impl FaultedRunSimulator<'_> {
     pub(in crate::prove) fn run(self, seed: u64, faults: &[(FaultSpec, Time)]) -> RunResult {
-        let FaultedRunSimulator { plan, classifier, stop } = self;
+        let FaultedRunSimulator { scenario, classifier, stop } = self;
         if stop.load(Ordering::Relaxed) {
             return Err(SearchFailure::Stopped);
         }
-        let keys = || faults.iter().map(|(fault, _)| fault.keys(&plan.spec)).collect_vec();
+        let keys = || faults.iter().map(|(fault, _)| fault.keys(&scenario.spec)).collect_vec();
         catch_run_failure(seed, keys, || {
-            let mut run = Simulation::new(plan, seed, false)?;
+            let mut run = Simulation::new(scenario, seed, false)?;
             for (fault, at) in faults {
                 run.add_fault(fault.clone(), Some(*at));
             }
-            let finished = run
-                .with_summary_statistics_only()
-                .complete(plan, RunOptions { stop: Some(stop), ..RunOptions::default() })?;
+            let finished = run.with_summary_statistics_only().complete(scenario, RunOptions::cancellable(stop))?;
             let faults = faults.iter().map(|(fault, at)| (fault, *at)).collect_vec();
             match classifier {
                 Some(classifier) => {
-                    RunSummary::from_classified_outcome(finished.outcome, &faults, classifier, &plan.spec, stop)
+                    RunSummary::from_classified_outcome(finished.outcome, &faults, classifier, &scenario.spec, stop)
                 }
-                None => Ok(RunSummary::of(&finished.outcome, &[], &plan.spec)),
+                None => Ok(RunSummary::of(&finished.outcome, &[], &scenario.spec)),
             }
         })
     }

@@ -3,17 +3,16 @@
 //! The full search takes many minutes, and a sample already finds avoidable harm in most upgrade plans. A sample can
 //! only make a plan fail: if it passes, the full search runs as if there had been no sample.
 
-use super::alike::InjectionCoverage;
 use super::fault_order::FaultKindPass;
 use super::forks::{MAX_EXHAUSTIVE_INJECTIONS, PausedRunFork, RunForkGenerator, SingleFaultContext};
 use super::singles::{self, FAULT_INJECTIONS_PER_BATCH, SingleFaultSearch, SkippedInjections};
 use crate::base::Collect;
 use crate::prove::progress;
-use crate::prove::stored::batch::{BatchRunner, SearchFailure, none_if_timed_out};
-use crate::prove::stored::tally::{RunAggregator, RunTotals};
+use crate::prove::runs::batch::{BatchRunner, SearchFailure, none_if_timed_out};
+use crate::prove::runs::tally::{RunAggregator, RunTotals};
 
 /// The name prefix of the batches of runs that try a sample of single faults before the full search.
-pub(super) const FAULT_SAMPLE_BATCH_PREFIX: &str = "screening/";
+pub(in crate::prove) const FAULT_SAMPLE_BATCH_PREFIX: &str = "screening/";
 
 /// The search version recorded in a stored result (a proof certificate) if the search began with a sample of single
 /// faults. It follows the last version in `Course`.
@@ -34,13 +33,13 @@ pub(crate) enum FaultSampleScreening {
 }
 
 /// Whether the totals of the fault-free runs show that a full search would be slow.
-pub(super) fn has_many_events(fault_free: &RunTotals) -> bool {
+pub(in crate::prove) fn has_many_events(fault_free: &RunTotals) -> bool {
     fault_free.events / fault_free.runs.max(1) >= MIN_EVENTS_PER_RUN_TO_SAMPLE_FAULTS
 }
 
 /// Runs an evenly spaced sample of the single faults that the full search would run. `None` if the upgrade passes in
 /// every sampled run, or if the full search is so small that a sample would save little.
-pub(super) fn run_fault_sample_for_failure(
+pub(in crate::prove) fn run_fault_sample_for_failure(
     context: &SingleFaultContext<'_>,
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<Option<SingleFaultSearch>, SearchFailure> {
@@ -50,14 +49,7 @@ pub(super) fn run_fault_sample_for_failure(
     let mut sum = RunAggregator::default();
     none_if_timed_out(run_single_fault_sample(context, FAULT_SCREENING_SAMPLE_RUNS, &mut sum, runner))?;
     let tally = sum.finish();
-    Ok((tally.refuted > 0).then(|| SingleFaultSearch {
-        instants: context.injection_points.count(),
-        aimed: context.targeted_faults.len() as u64,
-        every: context.stride,
-        tally,
-        alike: Some(SkippedInjections::default()),
-        complete: false,
-    }))
+    Ok((tally.refuted > 0).then(|| SingleFaultSearch::new(context, tally, SkippedInjections::default(), false)))
 }
 
 /// Simulates up to `runs` sampled single faults and adds the results to `totals`. Counts the candidates first.
@@ -68,59 +60,41 @@ fn run_single_fault_sample(
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<(), SearchFailure> {
     runner.report_progress(progress::FAULT_SAMPLE_PROGRESS_LABEL, 0, 0);
-    let generator = |stride| {
-        RunForkGenerator::new(context, InjectionCoverage::Classes, FaultKindPass::All)
-            .map(|it| it.with_sampling_stride(stride))
-    };
+    let generator =
+        |stride| RunForkGenerator::new(context, FaultKindPass::All).map(|it| it.with_sampling_stride(stride));
     let mut counter = generator(u64::MAX)?;
-    while runner.fail_if_cancelled(counter.next_batch(usize::MAX, runner.stop_flag()))?.is_some() {}
+    while runner.fail_if_cancelled(counter.next_batch(usize::MAX))?.is_some() {}
     let stride = counter.representative_count.div_ceil(runs).max(1);
     let (mut forks, mut number) = (generator(stride)?, 0);
-    while let Some(batch) = forks.next_batch(FAULT_INJECTIONS_PER_BATCH, runner.stop_flag())? {
+    while let Some(batch) = forks.next_batch(FAULT_INJECTIONS_PER_BATCH)? {
         let sample = batch.iter().flat_map(PausedRunFork::representative_injections).collect_vec();
-        totals.add_tally(&singles::run_injection_batch(
-            FAULT_SAMPLE_BATCH_PREFIX,
-            number,
-            context,
-            context.fault_free_health.as_ref(),
-            &sample,
-            runner,
-        )?);
+        let (name, reference) = (format!("{FAULT_SAMPLE_BATCH_PREFIX}{number}"), context.fault_free_health.as_ref());
+        totals.add_tally(&singles::run_injection_batch(&name, context, reference, &sample, runner)?);
         number += 1;
-        runner.report_progress(
-            progress::FAULT_SAMPLE_PROGRESS_LABEL,
-            totals.so_far().runs,
-            counter.representative_count / stride,
-        );
+        let sample_size = counter.representative_count / stride;
+        runner.report_progress(progress::FAULT_SAMPLE_PROGRESS_LABEL, totals.so_far().runs, sample_size);
     }
     Ok(())
 }
 
 #[cfg(test)]
 mod tests {
-    use std::sync::atomic::AtomicBool;
-
     use super::*;
-    use crate::prove::assess::classify::HarmClassifier;
-    use crate::prove::explore::placement::TargetedFault;
-    use crate::prove::{ExecOptions, NoJournal, ask};
-    use crate::scenario::{self, shipped};
+    use crate::prove::explore::forks::with_book_scenario;
+    use crate::prove::{ExecOptions, InjectionCoverage, NoJournal};
 
     #[test]
     fn fault_sample_has_the_requested_size_and_finds_quorum_loss_of_a_three_member_etcd() {
-        let plan = scenario::parse("book.toml", shipped::find("book-ch18").unwrap().text, &[], None).unwrap();
-        let aimed = TargetedFault::all(&ask::kinds(&["etcd-member-stop".to_owned()]).unwrap(), &plan.spec);
-        let (classifier, stop) = (HarmClassifier::new(&plan, 1), AtomicBool::new(false));
-        let context =
-            SingleFaultContext::from_fault_free_run(&plan, &classifier, 1, &aimed, InjectionCoverage::Classes, &stop)
-                .unwrap();
-        assert!(context.injection_count() > 400);
-        let mut work =
-            ExecOptions { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
-        let mut sum = RunAggregator::default();
-        run_single_fault_sample(&context, 50, &mut sum, &mut BatchRunner::new(&mut work).unwrap()).unwrap();
-        let tally = sum.finish();
-        assert!((40..=50).contains(&tally.runs), "{}", tally.runs);
-        assert!(tally.refuted > 0);
+        with_book_scenario("etcd-member-stop", InjectionCoverage::Classes, |context| {
+            assert!(context.injection_count() > 400);
+            let stop = context.inputs.stop;
+            let mut work =
+                ExecOptions { jobs: 1, progress: &|_, _, _| {}, stop, over: &|| false, journal: &mut NoJournal };
+            let mut sum = RunAggregator::default();
+            run_single_fault_sample(context, 50, &mut sum, &mut BatchRunner::new(&mut work).unwrap()).unwrap();
+            let tally = sum.finish();
+            assert!((40..=50).contains(&tally.runs), "{}", tally.runs);
+            assert!(tally.refuted > 0);
+        });
     }
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use serde::{Serialize, Serializer};
 
 use crate::base::Collect;
-use crate::prove::stored::tally::RunTotals;
+use crate::prove::runs::tally::RunTotals;
 
 // The names of earlier releases.
 pub use self::ShortcutChecks as Shortcuts;
@@ -65,7 +65,7 @@ pub(in crate::prove) fn serialize_early_stop_check<S: Serializer>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::prove::stored::tally::Counts;
+    use crate::prove::runs::tally::Counts;
 
     #[test]
     fn failures_found_only_by_sampled_full_runs_are_counted_and_named() {

@@ -2,24 +2,19 @@
 //! Unless all are requested, only representatives of each equivalence class are run.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 
 use serde::Serialize;
 
-use super::alike::{InjectionCoverage, SearchOptions};
 use super::fault_order::FaultKindPass;
 use super::forks::{ForkInjection, PausedRunFork, RunForkGenerator, SingleFaultContext};
 use super::shortcuts::{EARLY_STOPPED_RUN_BATCH_PREFIX, EQUIVALENT_FAULTS_BATCH_PREFIX, FULL_FAULT_RUN_BATCH_PREFIX};
-use crate::base::{Collect, Time};
-use crate::fault::FaultSpec;
-use crate::prove::assess::classify::HarmClassifier;
-use crate::prove::progress;
-use crate::prove::stored::batch::{
-    BatchRunner, RunResult, SearchFailure, aggregate_runs, catch_run_failure, none_if_timed_out,
-};
-use crate::prove::stored::tally::{BatchResult, RunAggregator, RunSummary, RunTotals};
-use crate::scenario::Scenario;
-use crate::sim::{FaultFreeReference, RunError, RunOptions, Simulation};
+use crate::base::Collect;
+use crate::prove::options::InjectionCoverage;
+use crate::prove::progress::SINGLE_FAULT_PROGRESS_LABEL;
+use crate::prove::runs::batch::{BatchRunner, SearchFailure, aggregate_runs, none_if_timed_out};
+use crate::prove::runs::tally::{RunAggregator, RunTotals};
+use crate::sim::FaultFreeReference;
 
 pub use super::forks::{MAX_EXHAUSTIVE_INJECTIONS, MAX_EXHAUSTIVE_INJECTIONS as WHOLE};
 
@@ -48,6 +43,24 @@ pub struct SingleFaultSearch {
     pub complete: bool,
 }
 
+impl SingleFaultSearch {
+    pub(super) fn new(
+        context: &SingleFaultContext<'_>,
+        tally: RunTotals,
+        skipped: SkippedInjections,
+        complete: bool,
+    ) -> Self {
+        SingleFaultSearch {
+            instants: context.injection_points.count(),
+            aimed: context.inputs.targeted_faults.len() as u64,
+            every: context.stride,
+            tally,
+            alike: (context.inputs.coverage == InjectionCoverage::Classes).then_some(skipped),
+            complete,
+        }
+    }
+}
+
 /// The number of fault injections that were skipped as equivalent to others, and the result of the random sample that
 /// cross-checks the skipping.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -60,153 +73,88 @@ pub struct SkippedInjections {
     pub refuted: u64,
 }
 
-/// Injects single faults systematically, as `search_mode` selects. The result is partial if the time budget runs out.
+/// Injects each fault at each injection point, one per run. The result is partial if the time budget runs out or, with
+/// `fail_fast`, if a run fails.
 pub(in crate::prove) fn enumerate_single_faults(
     context: &SingleFaultContext<'_>,
-    search_mode: SearchOptions,
+    fail_fast: bool,
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<SingleFaultSearch, SearchFailure> {
-    let (mut sum, mut alike) = (RunAggregator::default(), SkippedInjections::default());
-    let complete = none_if_timed_out(run_single_fault_batches(context, search_mode, &mut sum, &mut alike, runner))?
-        .unwrap_or(false);
-    Ok(SingleFaultSearch {
-        instants: context.injection_points.count(),
-        aimed: context.targeted_faults.len() as u64,
-        every: context.stride,
-        tally: sum.finish(),
-        alike: (search_mode.reach == InjectionCoverage::Classes).then_some(alike),
-        complete,
-    })
+    let (mut totals, mut skipped) = (RunAggregator::default(), SkippedInjections::default());
+    let complete = none_if_timed_out(run_single_fault_batches(context, fail_fast, &mut totals, &mut skipped, runner))?;
+    Ok(SingleFaultSearch::new(context, totals.finish(), skipped, complete.unwrap_or(false)))
 }
 
 /// Runs the batches of single faults in order, and returns whether all batches were run.
 fn run_single_fault_batches(
     context: &SingleFaultContext<'_>,
-    search_mode: SearchOptions,
+    fail_fast: bool,
     totals: &mut RunAggregator,
-    equivalence_stats: &mut SkippedInjections,
+    skipped: &mut SkippedInjections,
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<bool, SearchFailure> {
-    let (mut number, mut placed) = (0_u32, 0);
-    let has_any = |round: &&FaultKindPass| context.targeted_faults.iter().any(|aimed| round.includes(aimed.kind));
-    for round in FaultKindPass::passes_in_order(search_mode.fail_fast).iter().filter(has_any) {
-        let (mut forks, left_out) =
-            (RunForkGenerator::new(context, search_mode.reach, *round)?, equivalence_stats.left_out);
-        runner.report_progress(progress::SINGLE_FAULT_PROGRESS_LABEL, placed, context.injection_count());
-        while let Some(batch) = forks.next_batch(
-            FAULT_INJECTIONS_PER_BATCH.min(FAULT_RUNS_IN_FIRST_BATCH << number.min(16)),
-            runner.stop_flag(),
-        )? {
-            let standing = batch.iter().flat_map(PausedRunFork::representative_injections).collect_vec();
-            totals.add_tally(&run_injection_batch(
-                EQUIVALENT_FAULTS_BATCH_PREFIX,
-                number,
-                context,
-                context.fault_free_health.as_ref(),
-                &standing,
-                runner,
-            )?);
-            equivalence_stats.left_out = left_out + forks.skipped_injections;
+    let (mut batch_number, mut injections_done) = (0_u32, 0);
+    let batch_size = |number: u32| FAULT_INJECTIONS_PER_BATCH.min(FAULT_RUNS_IN_FIRST_BATCH << number.min(16));
+    let (reference, total) = (context.fault_free_health.as_ref(), context.injection_count());
+    let has_faults = |pass: &&FaultKindPass| context.inputs.targeted_faults.iter().any(|it| pass.includes(it.kind));
+    for pass in FaultKindPass::passes_in_order(fail_fast).iter().filter(has_faults) {
+        let (mut forks, skipped_before) = (RunForkGenerator::new(context, *pass)?, skipped.left_out);
+        runner.report_progress(SINGLE_FAULT_PROGRESS_LABEL, injections_done, total);
+        while let Some(batch) = forks.next_batch(batch_size(batch_number))? {
+            let mut run = |prefix: &str, reference, injections: &[ForkInjection<'_>]| {
+                run_injection_batch(&format!("{prefix}{batch_number}"), context, reference, injections, runner)
+            };
+            let representatives = batch.iter().flat_map(PausedRunFork::representative_injections).collect_vec();
+            totals.add_tally(&run(EQUIVALENT_FAULTS_BATCH_PREFIX, reference, &representatives)?);
+            skipped.left_out = skipped_before + forks.skipped_injections;
             let sample = batch.iter().flat_map(PausedRunFork::cross_check_injections).collect_vec();
             if !sample.is_empty() {
-                let whole = run_injection_batch(FULL_FAULT_RUN_BATCH_PREFIX, number, context, None, &sample, runner)?;
-                (equivalence_stats.checked, equivalence_stats.refuted) =
-                    (equivalence_stats.checked + whole.runs, equivalence_stats.refuted + whole.refuted);
-                totals.add_tally(&whole);
-                if let Some(calm) = &context.fault_free_health {
-                    run_injection_batch(EARLY_STOPPED_RUN_BATCH_PREFIX, number, context, Some(calm), &sample, runner)?;
+                let full_runs = run(FULL_FAULT_RUN_BATCH_PREFIX, None, &sample)?;
+                skipped.checked += full_runs.runs;
+                skipped.refuted += full_runs.refuted;
+                totals.add_tally(&full_runs);
+                if reference.is_some() {
+                    run(EARLY_STOPPED_RUN_BATCH_PREFIX, reference, &sample)?;
                 }
             }
-            if search_mode.fail_fast && totals.so_far().refuted > 0 {
+            if fail_fast && totals.so_far().refuted > 0 {
                 return Ok(false);
             }
-            number += 1;
-            runner.report_progress(
-                progress::SINGLE_FAULT_PROGRESS_LABEL,
-                placed + forks.enumerated_injections,
-                context.injection_count(),
-            );
+            batch_number += 1;
+            runner.report_progress(SINGLE_FAULT_PROGRESS_LABEL, injections_done + forks.enumerated_injections, total);
         }
-        (equivalence_stats.left_out, placed) =
-            (left_out + forks.skipped_injections, placed + forks.enumerated_injections);
+        skipped.left_out = skipped_before + forks.skipped_injections;
+        injections_done += forks.enumerated_injections;
     }
     Ok(true)
 }
 
+/// Runs or loads one batch of single faults. Injections that produce the same run are simulated only once.
 pub(super) fn run_injection_batch(
-    name_prefix: &str,
-    number: u32,
+    name: &str,
     context: &SingleFaultContext<'_>,
-    fault_free_health: Option<&FaultFreeReference>,
+    reference: Option<&FaultFreeReference>,
     injections: &[ForkInjection<'_>],
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<RunTotals, SearchFailure> {
-    match runner.poll_is_out_of_time() {
-        true => Err(SearchFailure::Over),
-        false => runner
-            .run_or_load_batch(&format!("{name_prefix}{number}"), 0, |runner| {
-                run_injections(context, fault_free_health, injections, runner)
-            })
-            .map(|batch| batch.tally),
-    }
-}
-
-fn run_injections(
-    context: &SingleFaultContext<'_>,
-    fault_free_health: Option<&FaultFreeReference>,
-    injections: &[ForkInjection<'_>],
-    runner: &BatchRunner<'_, '_>,
-) -> Result<BatchResult, SearchFailure> {
-    let (stop, plan) = (runner.stop_flag(), context.scenario);
-    let one = |(fork, placed): &ForkInjection<'_>| -> RunResult {
-        if stop.load(Ordering::Relaxed) {
+    let simulate = |(fork, injection): &ForkInjection<'_>| {
+        if context.inputs.stop.load(Ordering::Relaxed) {
             return Err(SearchFailure::Stopped);
         }
-        let fault = context.fault_spec(placed);
-        let run = || {
-            simulate_fork(
-                || fork.with_fault(&fault),
-                &[(&fault, fork.at)],
-                plan,
-                context.classifier,
-                fault_free_health,
-                stop,
-            )
-        };
-        catch_run_failure(context.seed, || vec![fault.keys(&plan.spec)], run)
+        let fault = context.fault_spec(injection);
+        context.inputs.simulate_fork(&|| fork.with_fault(&fault), &[(&fault, fork.at)], reference)
     };
-    let (mut places, mut distinct) = (BTreeMap::new(), Vec::new());
-    for &(fork, placed) in injections {
-        places.entry(fork.run_deduplication_key(placed)).or_insert_with(|| {
-            distinct.push((fork, placed));
-            distinct.len() - 1
+    let batch = runner.run_batch_if_time_left(name, |runner| {
+        let (mut index_by_key, mut distinct) = (BTreeMap::new(), Vec::new());
+        let indices = injections.iter().map(|&(fork, injection)| {
+            *index_by_key.entry(fork.run_deduplication_key(injection)).or_insert_with(|| {
+                distinct.push((fork, injection));
+                distinct.len() - 1
+            })
         });
-    }
-    let ran = runner.map_parallel(&distinct, one);
-    aggregate_runs(injections.iter().map(|(fork, placed)| ran[places[&fork.run_deduplication_key(placed)]].clone()))
-}
-
-/// Simulates and classifies a forked run with these faults. If `fault_free_health` is given, the run may stop early
-/// once it has recovered.
-pub(in crate::prove) fn simulate_fork(
-    make_fork: impl Fn() -> Simulation,
-    faults: &[(&FaultSpec, Time)],
-    plan: &Scenario,
-    classifier: &HarmClassifier,
-    fault_free_health: Option<&FaultFreeReference>,
-    stop: &AtomicBool,
-) -> Result<RunSummary, RunError> {
-    let watch = RunOptions { stop: Some(stop), ..RunOptions::default() };
-    let followed = fault_free_health
-        .map(|fault_free_health| {
-            make_fork().with_summary_statistics_only().run_until_recovered(plan, fault_free_health, watch)
-        })
-        .transpose()?
-        .flatten();
-    let (finished, followed) = match followed {
-        Some(ended) => ended,
-        None => (make_fork().with_summary_statistics_only().complete(plan, watch)?, false),
-    };
-    let seen = RunSummary::from_classified_outcome(finished.outcome, faults, classifier, &plan.spec, stop)?;
-    Ok(if followed { seen.mark_stopped_early() } else { seen })
+        let indices = indices.collect_vec();
+        let results = runner.map_parallel(&distinct, simulate);
+        aggregate_runs(indices.into_iter().map(|index| results[index].clone()))
+    });
+    Ok(batch?.tally)
 }

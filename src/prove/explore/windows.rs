@@ -4,18 +4,16 @@
 //! Instead, each kind is injected at evenly spread random times, each run with its own seed and target. The share of
 //! violating runs estimates the vulnerable share of the time.
 
-use std::collections::BTreeMap;
-
-use super::placement::TargetedFault;
 use super::sampled::FaultedRunSimulator;
 use crate::base::{Collect, Name, Span, Time};
 use crate::engine::Draws;
 use crate::fault::{FaultTarget, Trigger};
-use crate::prove::assess::risk::group_by_failure_mechanism;
-use crate::prove::assess::violations::{ViolationGroup, ViolationKey, Violations};
+use crate::prove::assess::risk::{FaultCategory, FaultCategorySample, VulnerableWindows, group_by_failure_mechanism};
+use crate::prove::assess::violations::{ViolationGroup, Violations};
+use crate::prove::placement::TargetedFault;
 use crate::prove::progress;
-use crate::prove::stored::batch::{BatchRunner, SearchFailure, aggregate_runs, none_if_timed_out};
-use crate::prove::stored::tally::{BatchResult, RunAggregator, RunTotals};
+use crate::prove::runs::batch::{BatchRunner, SearchFailure, aggregate_runs, none_if_timed_out};
+use crate::prove::runs::tally::{BatchResult, RunAggregator, RunTotals};
 
 /// The prefix of the names of the batches that measure when the upgrade is vulnerable to a fault.
 pub(crate) const VULNERABLE_WINDOW_BATCH_PREFIX: &str = "windows/";
@@ -33,42 +31,8 @@ const FAULT_WINDOW_SEARCH_STEPS_MS: [u64; 6] = [250, 1_000, 4_000, 16_000, 64_00
 /// edge to an eighth of the last search step.
 const FAULT_WINDOW_EDGE_BISECTIONS: u32 = 3;
 
-/// A sampling stratum: one fault kind, on either control-plane nodes or all other targets.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct FaultCategory {
-    pub(crate) kind: String,
-    pub(crate) control_plane: bool,
-}
-
-impl FaultCategory {
-    pub(crate) fn of_violation(key: &ViolationKey) -> FaultCategory {
-        FaultCategory { kind: key.kinds.clone(), control_plane: key.control_plane }
-    }
-}
-
-/// The runs with randomly timed faults of one kind, on either control-plane nodes or all other targets.
-#[derive(Debug, Default)]
-pub(crate) struct FaultCategorySample {
-    pub(crate) targets: u64,
-    pub(crate) runs: u64,
-    pub(crate) violations: Violations,
-}
-
-/// The measured vulnerable windows: the periods of the upgrade in which a single fault causes a violation.
-#[derive(Debug, Default)]
-pub(crate) struct VulnerableWindows {
-    /// The length of the period, from time zero, over which the fault injections were spread.
-    pub(crate) injection_period: Span,
-    pub(crate) strata: BTreeMap<FaultCategory, FaultCategorySample>,
-    /// For how long a fault on one target causes each violation, found by moving the fault earlier and later. Covers
-    /// one such period, and only the violations that no randomly timed fault caused.
-    pub(crate) searched_durations: BTreeMap<ViolationKey, Span>,
-    /// The totals of all runs that measured when the upgrade is vulnerable.
-    pub(crate) tally: RunTotals,
-}
-
 pub(crate) struct VulnerableWindowOptions<'a> {
-    pub(crate) runner: FaultedRunSimulator<'a>,
+    pub(crate) simulator: FaultedRunSimulator<'a>,
     /// Every fault kind on every target.
     pub(crate) targeted_faults: &'a [TargetedFault],
     /// The invariant violations that the search over seeds and faults has found so far.
@@ -82,10 +46,11 @@ pub(crate) struct VulnerableWindowOptions<'a> {
 }
 
 /// Measures the periods in which a fault causes a violation, for as many violations as the time budget allows.
+/// Also returns the totals of the runs that this took.
 pub(crate) fn measure_vulnerable_windows(
     options: &VulnerableWindowOptions<'_>,
     runner: &mut BatchRunner<'_, '_>,
-) -> Result<VulnerableWindows, SearchFailure> {
+) -> Result<(VulnerableWindows, RunTotals), SearchFailure> {
     // Extend the injection period by 10%, because upgrades on other seeds take up to that much longer (an estimate). A
     // fault after the end of the upgrade causes no violation.
     let mut windows = VulnerableWindows {
@@ -94,7 +59,7 @@ pub(crate) fn measure_vulnerable_windows(
     };
     let mut sum = RunAggregator::default();
     none_if_timed_out(sample_and_search_fault_windows(&mut windows, &mut sum, options, runner))?;
-    Ok(VulnerableWindows { tally: sum.finish(), ..windows })
+    Ok((windows, sum.finish()))
 }
 
 fn sample_and_search_fault_windows(
@@ -119,14 +84,15 @@ fn sample_and_search_fault_windows(
                 Draws::new(index + 1, 1).at(0, Name::new(VULNERABLE_WINDOW_BATCH_PREFIX).with(Name::new(&name)), 0);
             let at = time_from_millis((index * period_ms + draw.below(period_ms.max(1))) / runs);
             let aimed = targets[draw.below(targets.len() as u64) as usize];
-            options.runner.run(index + 1, &[(aimed.when(Trigger::At(at)), at)])
+            options.simulator.run(index + 1, &[(aimed.when(Trigger::At(at)), at)])
         };
         for from in (0..runs).step_by(FAULT_RUNS_PER_BATCH as usize).filter(|_| !targets.is_empty()) {
             runner.report_progress(progress::RISK_WINDOWS_PROGRESS_LABEL, done + from, total);
             let indices = (from..runs.min(from + FAULT_RUNS_PER_BATCH)).collect_vec();
-            let batch = run_vulnerable_window_batch(&format!("{name}/{from}"), runner, |runner| {
-                aggregate_runs(runner.map_parallel(&indices, one))
-            })?;
+            let batch = runner
+                .run_batch_if_time_left(&format!("{VULNERABLE_WINDOW_BATCH_PREFIX}{name}/{from}"), |runner| {
+                    aggregate_runs(runner.map_parallel(&indices, one))
+                })?;
             totals.add_tally(&batch.tally);
             sampled.violations.add(&batch.violations);
         }
@@ -142,9 +108,10 @@ fn sample_and_search_fault_windows(
     let missed =
         missed.filter_map(|(_, groups)| groups.first().copied()).take(MAX_FAULT_WINDOW_EDGE_SEARCHES).collect_vec();
     for (number, group) in missed.into_iter().enumerate() {
-        let batch = run_vulnerable_window_batch(&format!("search/{number}"), runner, |_| {
-            find_harmful_fault_time_bounds(options, group)
-        })?;
+        let batch = runner
+            .run_batch_if_time_left(&format!("{VULNERABLE_WINDOW_BATCH_PREFIX}search/{number}"), |_| {
+                find_harmful_fault_time_bounds(options, group)
+            })?;
         totals.add_tally(&batch.tally);
         let [first, last] = batch.violations.group(&group.key).map_or([group.worst.at_ns; 2], |found| found.between_ns);
         let length = last.max(group.worst.at_ns) - first.min(group.worst.at_ns);
@@ -152,18 +119,6 @@ fn sample_and_search_fault_windows(
         windows.searched_durations.insert(group.key.clone(), Span::nanos(length).max(Span::millis(1)));
     }
     Ok(())
-}
-
-fn run_vulnerable_window_batch(
-    name: &str,
-    runner: &mut BatchRunner<'_, '_>,
-    run: impl FnOnce(&BatchRunner<'_, '_>) -> Result<BatchResult, SearchFailure>,
-) -> Result<BatchResult, SearchFailure> {
-    if runner.poll_is_out_of_time() {
-        Err(SearchFailure::Over)
-    } else {
-        runner.run_or_load_batch(&format!("{VULNERABLE_WINDOW_BATCH_PREFIX}{name}"), 0, run)
-    }
 }
 
 fn faults_in_category(targeted_faults: &[TargetedFault], stratum: &FaultCategory) -> Vec<TargetedFault> {
@@ -179,7 +134,7 @@ fn find_harmful_fault_time_bounds(
     options: &VulnerableWindowOptions<'_>,
     group: &ViolationGroup,
 ) -> Result<BatchResult, SearchFailure> {
-    let (example, spec, mut sum) = (&group.worst, &options.runner.plan.spec, RunAggregator::default());
+    let (example, spec, mut sum) = (&group.worst, &options.simulator.scenario.spec, RunAggregator::default());
     let label = example.faults.iter().flatten().find(|(key, _)| key == "target").map(|(_, it)| it.trim_matches('"'));
     let is_target = |aimed: &TargetedFault| aimed.target.label(spec) == label.unwrap_or_default();
     let Some(aimed) = faults_in_category(options.targeted_faults, &FaultCategory::of_violation(&group.key))
@@ -192,7 +147,7 @@ fn find_harmful_fault_time_bounds(
         let mut violates = |distance_ms: u64| {
             let at =
                 time_from_millis((example.at_ns / 1_000_000).saturating_add_signed(direction * distance_ms as i64));
-            let seen = options.runner.run(example.seed, &[(aimed.when(Trigger::At(at)), at)])?;
+            let seen = options.simulator.run(example.seed, &[(aimed.when(Trigger::At(at)), at)])?;
             let violates = seen.has_violation(&group.key);
             sum.add(seen);
             Ok::<bool, SearchFailure>(violates)

@@ -5,7 +5,6 @@ use std::sync::atomic::AtomicBool;
 
 use serde::Serialize;
 
-use super::edit;
 use super::shrink::{FailingRun, Minimizer};
 use crate::base::{Collect, Span};
 use crate::config::printed::document;
@@ -15,9 +14,9 @@ use crate::observe::tell;
 use crate::observe::trace::Trace;
 use crate::prove::assess::classify::HarmClassifier;
 use crate::prove::assess::risk::format_fault_keys;
-use crate::prove::explain;
-use crate::prove::stored::batch::{SearchFailure, catch_run_failure};
-use crate::prove::stored::tally::{FaultKeys, RefutingRun};
+use crate::prove::runs::batch::{BatchRunner, SearchFailure, catch_run_failure};
+use crate::prove::runs::tally::{FaultKeys, RefutingRun};
+use crate::prove::{edit, explain};
 use crate::scenario::Scenario;
 use crate::sim::runbook::RunbookLine;
 use crate::sim::{self, FinishedRun, RunOptions};
@@ -94,9 +93,9 @@ pub(in crate::prove) fn build_counterexample(
     classifier: Option<&HarmClassifier>,
     witness: &RefutingRun,
     minimize: bool,
-    stop: &AtomicBool,
-    is_out_of_time: &dyn Fn() -> bool,
+    runner: &BatchRunner<'_, '_>,
 ) -> Result<Counterexample, SearchFailure> {
+    let (stop, is_out_of_time) = (runner.stop_flag(), runner.timeout_callback());
     if let (Some(classifier), Some(cost)) = (classifier, &witness.ordinary) {
         let at_risk = (witness.law == laws::NO_EXPOSURE).then_some(Span::nanos(witness.exposed_ns));
         adjusted.objective = classifier.counterexample_objective(cost, at_risk);

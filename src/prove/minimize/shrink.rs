@@ -6,18 +6,18 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::edit::{self, PathSegment, key_path};
 use crate::base::{Collect, DynSort, Id, Time};
 use crate::config::{Table, Value, ValueKind};
 use crate::fault::CATALOG;
 use crate::observe::laws;
 use crate::prove::assess::classify::HarmClassifier;
+use crate::prove::edit::{self, PathSegment, key_path};
 use crate::prove::explain;
-use crate::prove::stored::batch::{SearchFailure, catch_run_failure};
+use crate::prove::runs::batch::{SearchFailure, catch_run_failure, run_seed};
 use crate::scenario::{self, Extensions, Scenario, ScenarioError};
 use crate::sim::outcome::{Reason, Verdict};
 use crate::sim::runbook::RunbookLine;
-use crate::sim::{self, FinishedRun, Outcome, RunOptions};
+use crate::sim::{FinishedRun, Outcome};
 
 /// Separates the new value from the old one in the description of a minimization step.
 const NEW_VS_OLD_VALUE_SEPARATOR: &str = " instead of ";
@@ -196,8 +196,7 @@ impl<'s> Minimizer<'s> {
     /// Whether the smaller scenario's causal chain starts and ends like that of the original failing run.
     fn has_same_causal_chain(&mut self, table: &Table) -> Result<bool, SearchFailure> {
         let Ok(plan) = self.parse_scenario(table) else { return Ok(false) };
-        let watch = RunOptions { trace: true, stop: Some(self.stop), ..RunOptions::default() };
-        let finished = catch_run_failure(self.seed, Vec::new, || sim::run(&plan, self.seed, watch))?;
+        let finished = run_seed(&plan, self.seed, true, self.stop)?;
         self.event_count += finished.outcome.events;
         Ok(normalized_causal_chain_ends(&self.causal_chain(&finished)) == self.causal_chain_ends)
     }
@@ -244,8 +243,7 @@ impl<'s> Minimizer<'s> {
         }
         self.run_count += 1;
         let Ok(plan) = self.parse_scenario(table) else { return Ok(None) };
-        let watch = RunOptions { stop: Some(self.stop), ..RunOptions::default() };
-        match catch_run_failure(self.seed, Vec::new, || sim::run(&plan, self.seed, watch)) {
+        match run_seed(&plan, self.seed, false, self.stop) {
             Ok(finished) => {
                 self.event_count += finished.outcome.events;
                 Ok(Some(finished.outcome))
@@ -511,6 +509,7 @@ impl<'s> Minimizer<'s> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::sim::{self, RunOptions};
 
     /// A workload without a preStop hook, which refuses requests when drained, and a worker that loses power.
     const NO_PRE_STOP_SCENARIO: &str = r#"schema = 1

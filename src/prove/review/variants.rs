@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::base::{Collect, Span};
 use crate::config::{Table, Value, ValueKind};
 use crate::engine::Dist;
-use crate::prove::minimize::edit;
+use crate::prove::edit;
 use crate::prove::remedies::ScenarioIndex;
 use crate::scenario::assumed::{AssumptionTopic, ReplicationTopic};
 use crate::scenario::{self, Scenario, ScenarioError};

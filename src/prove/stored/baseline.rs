@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::Collect;
 use crate::prove::assess::risk::StoredRisk;
+use crate::prove::options::SearchOptions;
+use crate::prove::report::Scope;
 use crate::prove::{Proof, ProveOptions};
 use crate::sim::outcome::Verdict;
 
@@ -122,20 +124,13 @@ pub fn baseline_key(proof: &Proof) -> String {
 
 /// Formats the options of a proof (a search over seeds and faults) on one line, as stored with accepted results.
 pub fn format_options(ask: &ProveOptions) -> String {
-    let kinds = ask.kinds.iter().map(|kind| kind.entry.name).collect_vec();
-    format_search_options(ask.faults, &kinds, ask.laws.as_deref(), ask.seeds, ask.bound, ask.confidence)
+    format_scope(&Scope::new(ask, SearchOptions::default()))
 }
 
-fn format_search_options(
-    faults: u32,
-    kinds: &[&str],
-    invariants: Option<&[&str]>,
-    seeds: u64,
-    bound: f64,
-    confidence: f64,
-) -> String {
-    let invariants = invariants.map_or_else(|| "of the objective".to_owned(), |invariants| invariants.join(","));
-    let kinds = kinds.join(",");
+fn format_scope(scope: &Scope) -> String {
+    let Scope { faults, seeds, bound, confidence, .. } = scope;
+    let invariants = scope.laws.as_ref().map_or_else(|| "of the objective".to_owned(), |names| names.join(","));
+    let kinds = scope.kinds.join(",");
     format!("faults {faults}, kinds {kinds}, laws {invariants}, seeds {seeds}, bound {bound}, confidence {confidence}")
 }
 
@@ -147,23 +142,15 @@ fn split_proof_options(formatted_options: &str) -> Vec<(&str, &str)> {
 impl AcceptedResult {
     /// Summarizes a proof as an accepted result, against which later proofs are checked for regressions.
     pub fn of(proof: &Proof) -> AcceptedResult {
-        let scope = &proof.scope;
         let tallies = || proof.stages.iter().map(|stage| &stage.tally);
         let mut refuting = BTreeMap::new();
         for stage in &proof.stages {
             *refuting.entry(stage.faults).or_default() += stage.tally.refuted;
         }
-        let question = format_search_options(
-            scope.faults,
-            &scope.kinds,
-            scope.laws.as_deref(),
-            scope.seeds,
-            scope.bound,
-            scope.confidence,
-        );
+
         let millis = tallies().map(|tally| tally.exposed_max.div_ceil(1_000_000)).max().unwrap_or(0);
         AcceptedResult {
-            asked: format!("{question}{MODEL_VERSION_SEPARATOR}{}", proof.model_version),
+            asked: format!("{}{MODEL_VERSION_SEPARATOR}{}", format_scope(&proof.scope), proof.model_version),
             refuted: proof.verdict == Verdict::Refuted,
             refuting,
             lost: tallies().map(|tally| tally.lost_max).max().unwrap_or(0),

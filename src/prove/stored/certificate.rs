@@ -8,16 +8,17 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::batch::{ExecOptions, Journal, SearchFailure};
-use super::tally::RunTotals;
 use crate::base::Collect;
 use crate::prove::ask::{self, ProveOptions};
 use crate::prove::assess::risk::StoredRisk;
 use crate::prove::assess::violations::Violations;
-use crate::prove::explore::alike::{InjectionCoverage, SearchOptions};
 use crate::prove::explore::screening::{FaultSampleScreening, SEARCH_VERSION_WITH_FAULT_SAMPLE};
-use crate::prove::explore::search::{self, FaultAnalysisDepth, SearchVersion};
-use crate::prove::report::Proof;
+use crate::prove::options::{InjectionCoverage, SearchOptions};
+use crate::prove::proof::search::{self, SearchVersion};
+use crate::prove::proof::stages::{FaultAnalysisDepth, SearchMode};
+use crate::prove::report::{Proof, sampler_fingerprint};
+use crate::prove::runs::batch::{ExecOptions, Journal, SearchFailure};
+use crate::prove::runs::tally::RunTotals;
 use crate::scenario::{self, Extensions, Scenario};
 use crate::sim::MODEL_VERSION;
 use crate::sim::outcome::Verdict;
@@ -243,7 +244,7 @@ impl Certificate {
     /// # Errors
     /// If the certificate is invalid or incompatible with this build.
     pub fn question_anew(&self, own: &Extensions) -> Result<(Scenario, ProveOptions), UnusableCertificate> {
-        let samplers: String = crate::engine::fingerprint().iter().map(|byte| format!("{byte:02x}")).collect();
+        let samplers = sampler_fingerprint();
         if self.schema != SCHEMA {
             return Err(version_mismatch("schema version", &SCHEMA.to_string(), &self.schema.to_string()));
         }
@@ -313,7 +314,8 @@ impl Certificate {
         } else {
             FaultSampleScreening::Disabled
         };
-        search::prove_to_depth(plan, ask, self.manner(), screening, FaultAnalysisDepth::Counterexample, work)
+        let mode = SearchMode { options: self.manner(), screening, depth: FaultAnalysisDepth::Counterexample };
+        search::prove_in_mode(plan, ask, mode, work)
     }
 
     /// Whether the original search had run out of time at its `look`-th check of the time limit, counted from 0.

@@ -1,6 +1,4 @@
-//! Proof results that are saved and read again: run totals, verifiable certificates and regression baselines.
+//! Proof results that are saved and read again: verifiable certificates and regression baselines.
 
 pub mod baseline;
-pub mod batch;
 pub mod certificate;
-pub mod tally;

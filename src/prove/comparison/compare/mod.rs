@@ -12,19 +12,20 @@ pub use self::differences::{DifferenceKind, SettingDifference};
 pub use self::risk::{RiskOptions, VariantRisk};
 use self::row::VariantRuns;
 pub use self::row::{FinalState, MetricSpread, MetricSpread as Spread, VariantResult, VariantResult as Row};
-use super::drawn::RunMetrics;
 use super::ranking::{self, Difference, NoWinner, Tie};
 use crate::base::{Collect, DynSort};
 use crate::prove::assess::risk::FailureRate;
-use crate::prove::explore::alike::Shard;
-use crate::prove::explore::search::ENUMERATED_SEED;
+use crate::prove::options::{ENUMERATED_SEED, Shard};
 use crate::prove::review::{AssumptionReview, ProgressAndCancellation};
-use crate::prove::stored::batch::{BatchRunner, ExecOptions, SearchFailure, catch_run_failure};
+use crate::prove::runs::batch::{
+    BatchRunner, ExecOptions, SearchFailure, catch_enumerated_run_failure, run_seed_with_detail,
+};
+use crate::prove::runs::drawn::RunMetrics;
 use crate::scenario::Scenario;
 use crate::scenario::grid::{Cell, Factor, Grid};
 use crate::sim::caveats::Caveats;
 use crate::sim::outcome::{ScenarioId, Verdict};
-use crate::sim::{self, MODEL_VERSION, OutcomeDetailLevel, RunOptions};
+use crate::sim::{self, MODEL_VERSION, OutcomeDetailLevel};
 use crate::strategy::TargetVersionUse;
 
 // The names of earlier releases.
@@ -205,7 +206,7 @@ pub fn compare_risks(
     }
     let monitor = ProgressAndCancellation::new(Some(stop), runner.work_for_nested_search().progress);
     Ok(Comparison {
-        caveats: catch_run_failure(ENUMERATED_SEED, Vec::new, || review.caveats(plan, simulated, monitor))?,
+        caveats: catch_enumerated_run_failure(|| review.caveats(plan, simulated, monitor))?,
         existing_problems: sim::pre_upgrade_problems(plan, ENUMERATED_SEED),
         schema: 1,
         scenario: ScenarioId { name: base.name.clone(), hash: base.hash.clone() },
@@ -264,8 +265,7 @@ fn review_variant_assumptions(
     plans.dyn_sort_by_key(|&plan| &plan.hash);
     let mut review = AssumptionReview::keeping_assumed_values(ENUMERATED_SEED);
     for plan in plans {
-        review =
-            catch_run_failure(ENUMERATED_SEED, Vec::new, || AssumptionReview::new(plan, ENUMERATED_SEED, Some(stop)))?;
+        review = catch_enumerated_run_failure(|| AssumptionReview::new(plan, ENUMERATED_SEED, Some(stop)))?;
         if review.uses_favorable_infrastructure() {
             break;
         }
@@ -309,18 +309,8 @@ fn simulate_variants_on_seeds(
         let jobs = due.map(job).collect_vec();
         let runs = runner.map_parallel(&jobs, |job| match &job.stored_result {
             Some(run) => Ok(run.clone()),
-            None => {
-                let watch = RunOptions { stop: Some(stop), ..RunOptions::default() };
-                catch_run_failure(job.seed, Vec::new, || {
-                    sim::run_with_detail_level(
-                        OutcomeDetailLevel::Totals,
-                        &variants[job.variant_index].plan,
-                        job.seed,
-                        watch,
-                    )
-                })
-                .map(|run| RunMetrics::of(&run.outcome))
-            }
+            None => run_seed_with_detail(&variants[job.variant_index].plan, job.seed, OutcomeDetailLevel::Totals, stop)
+                .map(|outcome| RunMetrics::of(&outcome)),
         });
         for (job, run) in jobs.iter().zip(runs) {
             let run = run?;

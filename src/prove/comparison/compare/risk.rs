@@ -3,12 +3,11 @@
 use serde::Serialize;
 
 use super::Variant;
+use crate::prove::Proof;
 use crate::prove::ask::ProveOptions;
 use crate::prove::assess::risk::{Chance, FailureRate, Risk};
-use crate::prove::explore::screening::FaultSampleScreening;
-use crate::prove::explore::search::{self, FaultAnalysisDepth};
-use crate::prove::stored::batch::{ExecOptions, NoJournal, SearchFailure};
-use crate::prove::{Proof, SearchOptions};
+use crate::prove::proof::stages::{FaultAnalysisDepth, SearchMode, search_for_violation};
+use crate::prove::runs::batch::{ExecOptions, NoJournal, SearchFailure};
 use crate::sim::outcome::Verdict;
 
 /// The options for ranking variants by their risk under one fault.
@@ -46,14 +45,8 @@ pub(super) fn measure_single_fault_risk(
     let progress = |stage: &str, done, of| progress(&format!("{}: {stage}", variant.name), done, of);
     let mut work = ExecOptions { jobs, progress: &progress, stop, over, journal: &mut NoJournal };
     let ask = ProveOptions { faults: 1, statics: false, faults_per_hour: None, ..options.proof.clone() };
-    let Proof { mut risks, stages, verdict, .. } = search::search_for_violation(
-        &variant.plan,
-        &ask,
-        SearchOptions::default(),
-        FaultSampleScreening::Disabled,
-        FaultAnalysisDepth::VulnerableWindows,
-        &mut work,
-    )?;
+    let mode = SearchMode::to_depth(FaultAnalysisDepth::VulnerableWindows);
+    let Proof { mut risks, stages, verdict, .. } = search_for_violation(&variant.plan, &ask, mode, &mut work)?;
     risks.assume(options.failure_rate);
     let has_all_chances = risks.flaws.is_empty() == risks.flaw_total.is_none()
         && risks.residual_risks.is_empty() == risks.residual_total.is_none();

@@ -7,14 +7,14 @@ use serde::Serialize;
 
 use super::{Variant, VariantRisk};
 use crate::base::{Collect, DynSort, Ratio};
-use crate::prove::comparison::drawn::{RunEnding, RunMetrics, to_seconds};
-use crate::prove::comparison::sweep::SeedHistograms;
 use crate::prove::explain;
-use crate::prove::stored::batch::{SearchFailure, catch_run_failure};
+use crate::prove::runs::batch::{SearchFailure, run_seed};
+use crate::prove::runs::drawn::{RunEnding, RunMetrics, to_seconds};
+use crate::prove::runs::sweep::SeedHistograms;
 use crate::scenario;
 use crate::scenario::grid::Cell;
+use crate::sim::Outcome;
 use crate::sim::outcome::NodeCount;
-use crate::sim::{self, FinishedRun, Outcome, RunOptions};
 use crate::statistics::quantiles;
 
 const P5_QUANTILE: Ratio = Ratio::from_ppm(50_000);
@@ -257,14 +257,9 @@ impl VariantRuns<'_> {
         self.runs.iter().position(predicate).map(|index| index as u64 + 1)
     }
 
-    fn rerun(&self, seed: u64, trace: bool, stop: &AtomicBool) -> Result<FinishedRun, SearchFailure> {
-        let watch = RunOptions { trace, stop: Some(stop), ..RunOptions::default() };
-        catch_run_failure(seed, Vec::new, || sim::run(&self.variant.plan, seed, watch))
-    }
-
     fn first_incomplete_run_state(&self, stop: &AtomicBool) -> Result<Option<FinalState>, SearchFailure> {
         let Some(seed) = self.first_seed_where(|run| !run.is_completed()) else { return Ok(None) };
-        let outcome = self.rerun(seed, false, stop)?.outcome;
+        let outcome = run_seed(&self.variant.plan, seed, false, stop)?.outcome;
         let pools = self.variant.plan.spec.pools.iter();
         let untouched = pools.filter(|pool| !pool.upgrade).map(|pool| &pool.name).collect_set();
         let is_upgraded = |count: &NodeCount| count.pool.as_ref().is_none_or(|pool| !untouched.contains(pool));
@@ -285,7 +280,7 @@ impl VariantRuns<'_> {
         stop: &AtomicBool,
     ) -> Result<Vec<String>, SearchFailure> {
         let refuted = self.first_seed_where(|run| run.refuted);
-        let finished = self.rerun(refuted.unwrap_or(1), refuted.is_some(), stop)?;
+        let finished = run_seed(&self.variant.plan, refuted.unwrap_or(1), refuted.is_some(), stop)?;
         let mut lines = Vec::new();
         if !losses_by_cause.is_empty() {
             let causes = losses_by_cause.iter().map(|(cause, lost)| (cause.as_str(), *lost as f64)).collect_vec();

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
 
+use super::stages::{FaultAnalysisDepth, SearchMode, search_for_violation};
 use crate::base::Collect;
 use crate::fault::FaultEntry;
 use crate::observe::harm::WorkloadDowntime;
@@ -11,14 +12,12 @@ use crate::observe::laws;
 use crate::prove::ask::ProveOptions;
 use crate::prove::assess::objective::with_objective_for;
 use crate::prove::assess::risk::{FlawFix, HarmMetric, Risk};
-use crate::prove::explore::screening::FaultSampleScreening;
-use crate::prove::explore::search::{self, FaultAnalysisDepth};
 use crate::prove::findings::{Problem, ProblemSubject, diagnose_problems};
 use crate::prove::minimize::counterexample::with_faults;
+use crate::prove::progress;
 use crate::prove::remedies::{self, Cause, ScenarioIndex, SettingChange};
 use crate::prove::report::Proof;
-use crate::prove::stored::batch::{ExecOptions, NoJournal, SearchFailure, catch_run_failure};
-use crate::prove::{SearchOptions, progress};
+use crate::prove::runs::batch::{ExecOptions, NoJournal, SearchFailure, catch_enumerated_run_failure};
 use crate::scenario::{self, Scenario};
 use crate::sim::{self, RunOptions};
 
@@ -262,14 +261,7 @@ pub(crate) fn run_nested_fault_search(
 ) -> Result<Proof, SearchFailure> {
     let ExecOptions { jobs, stop, over, .. } = *outer;
     let mut work = ExecOptions { jobs, progress: &|_, _, _| {}, stop, over, journal: &mut NoJournal };
-    search::search_for_violation(
-        plan,
-        request,
-        SearchOptions::default(),
-        FaultSampleScreening::Disabled,
-        FaultAnalysisDepth::ClassifyHarm,
-        &mut work,
-    )
+    search_for_violation(plan, request, SearchMode::to_depth(FaultAnalysisDepth::ClassifyHarm), &mut work)
 }
 
 /// The problems behind the flaws (avoidable harm from faults) of a proof.
@@ -279,8 +271,6 @@ pub(crate) fn diagnose_fault_harms(
     proof: &Proof,
     stop: &AtomicBool,
 ) -> Result<Vec<Problem>, SearchFailure> {
-    let all = catch_run_failure(search::ENUMERATED_SEED, Vec::new, || {
-        diagnose_each_fault_harm(plan, request, &proof.risks.flaws, Some(stop))
-    })?;
+    let all = catch_enumerated_run_failure(|| diagnose_each_fault_harm(plan, request, &proof.risks.flaws, Some(stop)))?;
     Ok(all.into_iter().flatten().collect_vec())
 }

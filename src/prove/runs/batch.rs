@@ -8,9 +8,11 @@ use rayon::prelude::*;
 
 use super::tally::{BatchResult, FaultKeys, RunAggregator, RunSummary, RunTotals};
 use crate::prove::assess::violations::Violations;
-use crate::prove::comparison::drawn::RunMetrics;
-use crate::prove::explore::alike::Shard;
-use crate::sim::RunError;
+use crate::prove::options::{ENUMERATED_SEED, Shard};
+use crate::prove::runs::drawn::RunMetrics;
+use crate::scenario::Scenario;
+use crate::sim::sweep::panic_message;
+use crate::sim::{self, FinishedRun, Outcome, OutcomeDetailLevel, RunError, RunOptions};
 
 // The names of earlier releases.
 pub use self::{ExecOptions as Work, SearchFailure as Failed};
@@ -301,6 +303,15 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         Ok(batch)
     }
 
+    /// Checks the time budget, and then runs or loads the batch. A batch of another shard counts as empty.
+    pub(in crate::prove) fn run_batch_if_time_left(
+        &mut self,
+        name: &str,
+        run: impl FnOnce(&BatchRunner<'_, '_>) -> Result<BatchResult, SearchFailure>,
+    ) -> Result<BatchResult, SearchFailure> {
+        if self.poll_is_out_of_time() { Err(SearchFailure::Over) } else { self.run_or_load_batch(name, 0, run) }
+    }
+
     /// The violations of the completed batches whose names `includes_batch` accepts.
     pub(in crate::prove) fn violations_of_batches(&self, includes_batch: impl Fn(&str) -> bool) -> Violations {
         let mut all = Violations::default();
@@ -342,11 +353,36 @@ pub(crate) fn catch_run_failure<R>(
             let never_healthy = matches!(error, RunError::NeverHealthy(_));
             Err(broken(error.to_string(), never_healthy))
         }
-        Err(panic) => Err(broken(panic_message(&*panic), false)),
+        Err(panic) => Err(broken(panic_message(&*panic).unwrap_or("panic without a message").to_owned(), false)),
     }
 }
 
-fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {
-    let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
-    text.unwrap_or("panic without a message").to_owned()
+/// Like [`catch_run_failure`], for runs with [`ENUMERATED_SEED`] to which the search has added no fault.
+pub(in crate::prove) fn catch_enumerated_run_failure<R>(
+    run: impl FnOnce() -> Result<R, RunError>,
+) -> Result<R, SearchFailure> {
+    catch_run_failure(ENUMERATED_SEED, Vec::new, run)
+}
+
+/// Simulates a scenario with one seed, and reports any error or panic as a [`SearchFailure`].
+pub(in crate::prove) fn run_seed(
+    scenario: &Scenario,
+    seed: u64,
+    trace: bool,
+    stop: &AtomicBool,
+) -> Result<FinishedRun, SearchFailure> {
+    catch_run_failure(seed, Vec::new, || {
+        sim::run(scenario, seed, RunOptions { trace, ..RunOptions::cancellable(stop) })
+    })
+}
+
+/// Like [`run_seed`], but faster, because it collects only the requested `detail`.
+pub(in crate::prove) fn run_seed_with_detail(
+    scenario: &Scenario,
+    seed: u64,
+    detail: OutcomeDetailLevel,
+    stop: &AtomicBool,
+) -> Result<Outcome, SearchFailure> {
+    let run = || sim::run_with_detail_level(detail, scenario, seed, RunOptions::cancellable(stop));
+    Ok(catch_run_failure(seed, Vec::new, run)?.outcome)
 }

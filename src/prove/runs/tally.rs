@@ -11,16 +11,15 @@ use crate::observe::laws;
 use crate::prove::assess::classify::{HarmClassification, HarmClassifier};
 use crate::prove::assess::cost::{ControlRunHarm, FaultTimeAtRisk};
 use crate::prove::assess::violations::{Violation, ViolationKey, Violations};
-use crate::prove::comparison::sweep::{HistogramSample, SeedHistograms};
+use crate::prove::runs::sweep::{HistogramSample, SeedHistograms};
 use crate::sim::outcome::Verdict;
 use crate::sim::{Outcome, RunError};
 use crate::world::spec::Spec;
 
+pub use crate::prove::assess::violations::FaultKeys;
+
 // The names of earlier releases.
 pub use self::{RefutingRun as Witness, RunAggregator as Sum, RunSummary as Seen, RunTotals as Tally};
-
-/// The keys of a `[[fault]]`, each with its value as TOML.
-pub type FaultKeys = Vec<(String, String)>;
 
 /// Totals over a set of simulation runs, such as the number of failing runs and the most requests lost.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

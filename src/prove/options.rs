@@ -1,0 +1,58 @@
+//! Which runs a search simulates: its fixed seed, its coverage of fault injections, and its shard.
+
+use crate::base::Name;
+
+/// The seed of the runs in which faults are enumerated.
+pub const ENUMERATED_SEED: u64 = 1;
+
+/// Which fault injections are simulated, and for how long.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum InjectionCoverage {
+    /// Simulate a few of each group of equivalent faults until the cluster recovers, and a random sample to the end.
+    Classes,
+    /// Run every fault injection to the end of the upgrade.
+    Every,
+}
+
+/// Options for a proof (a search over seeds and faults): coverage, early termination and sharding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SearchOptions {
+    /// Which fault injections are simulated.
+    pub reach: InjectionCoverage,
+    /// Whether to stop after the first batch of runs in which the upgrade fails, and report that run unminimized.
+    pub fail_fast: bool,
+    /// The shard of the search to run. Runs of other shards count as passing, so the result is no verdict: it only
+    /// stores results for merging the shards.
+    pub part: Option<Shard>,
+}
+
+impl Default for SearchOptions {
+    fn default() -> SearchOptions {
+        SearchOptions { reach: InjectionCoverage::Classes, fail_fast: false, part: None }
+    }
+}
+
+/// One of several equal shards of a search over seeds and faults.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Shard {
+    /// The shard's number, starting at 1.
+    pub number: u32,
+    /// The total number of shards into which the search is split.
+    pub of: u32,
+}
+
+impl Shard {
+    /// Whether a batch belongs to this shard. Decided by the hash of its name, so that all processes agree.
+    pub(super) fn shard_contains_batch(self, batch: &str) -> bool {
+        self.shard_contains_index(Name::new(batch).0)
+    }
+
+    /// Whether a seed of a comparison belongs to this shard. Seeds are assigned round-robin to balance the load.
+    pub(super) fn shard_contains_seed(self, seed: u64) -> bool {
+        self.shard_contains_index(seed.saturating_sub(1))
+    }
+
+    fn shard_contains_index(self, number: u64) -> bool {
+        number % u64::from(self.of.max(1)) == u64::from(self.number.saturating_sub(1))
+    }
+}

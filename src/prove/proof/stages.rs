@@ -1,0 +1,472 @@
+//! Runs the stages of a proof (a search over seeds and faults): seeds without faults, single faults, pairs of faults
+//! and seeds with random faults. The scenario's assumed values are taken as given.
+
+use super::summary::{summary_sentence, unfired_fault_hints};
+use crate::base::{Collect, Time};
+use crate::fault::{FaultEntry, FaultSet};
+use crate::observe::laws;
+use crate::prove::ask::ProveOptions;
+use crate::prove::assess::classify::{HarmClassifier, scenario_limits_time_at_risk};
+use crate::prove::assess::objective::{describe_pass_criteria, with_objective_for};
+use crate::prove::assess::outage;
+use crate::prove::assess::risk::{FailureRate, RiskPlotData, Risks, VulnerableWindows};
+use crate::prove::assess::violations::Violations;
+use crate::prove::assess::weighing::{self, FailureProbability};
+use crate::prove::checks::{self, StaticFinding};
+use crate::prove::explore::forks::{FaultEnumeration, SingleFaultContext};
+use crate::prove::explore::sampled::{FaultedRunSimulator, SamplingOptions, SeedSampler};
+use crate::prove::explore::screening::{self, FAULT_SAMPLE_BATCH_PREFIX, FaultSampleScreening};
+use crate::prove::explore::shortcuts::{
+    EARLY_STOPPED_RUN_BATCH_PREFIX, EQUIVALENT_FAULTS_BATCH_PREFIX, FULL_FAULT_RUN_BATCH_PREFIX,
+};
+use crate::prove::explore::{pairs, singles, windows};
+use crate::prove::minimize::counterexample::{self, Counterexample};
+use crate::prove::options::SearchOptions;
+use crate::prove::placement::TargetedFault;
+use crate::prove::report::{
+    ControlRunComparison, PassCriteria, Proof, ProofStage, Scope, count_phrase, sampler_fingerprint,
+};
+use crate::prove::runs::batch::{BatchRunner, ExecOptions, SearchFailure, none_if_timed_out};
+use crate::scenario::Scenario;
+use crate::sim::MODEL_VERSION;
+use crate::sim::caveats::Caveats;
+use crate::sim::outcome::{ScenarioId, Verdict};
+use crate::statistics::sequential::{RateTest, TrialCounts};
+
+/// About how many fault-free seeds run before the first faults if faults are injected early. That happens with
+/// `--fail-fast`, and when a large cluster is first tested with a sample of faults.
+const INITIAL_FAULT_FREE_SEEDS: u64 = 32;
+
+/// The fault search's simulation events divided by this number may be spent on finding when faults do harm.
+const VULNERABLE_WINDOW_BUDGET_DIVISOR: u64 = 12;
+
+/// How much analysis a search does beyond its verdict. Each level includes the previous levels.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::prove) enum FaultAnalysisDepth {
+    /// The fault search only finds the harm from faults, and classifies it as avoidable or unavoidable.
+    ClassifyHarm,
+    /// The fault search also measures for how long during the upgrade a fault can cause each kind of harm.
+    VulnerableWindows,
+    /// The fault search also builds a counterexample and diagnoses the causes of avoidable harm from faults.
+    Counterexample,
+    /// The fault search also tests scenario changes that remove avoidable harm from faults.
+    Fixes,
+}
+
+/// How a search covers the fault injections, and how much it analyzes the failures that it finds.
+#[derive(Clone, Copy)]
+pub(in crate::prove) struct SearchMode {
+    pub(in crate::prove) options: SearchOptions,
+    pub(in crate::prove) screening: FaultSampleScreening,
+    pub(in crate::prove) depth: FaultAnalysisDepth,
+}
+
+impl SearchMode {
+    /// The default coverage, without an initial sample of faults.
+    pub(in crate::prove) fn to_depth(depth: FaultAnalysisDepth) -> SearchMode {
+        SearchMode { options: SearchOptions::default(), screening: FaultSampleScreening::Disabled, depth }
+    }
+}
+
+/// The scenario with the pass criteria for one number of faults, and the classifier for its failing runs.
+struct FaultCountSetup {
+    scenario: Scenario,
+    classifier: HarmClassifier,
+}
+
+/// The state of a proof (a search over seeds and faults) in progress.
+struct ProofSearch<'a, 'w> {
+    scenario: &'a Scenario,
+    options: &'a ProveOptions,
+    mode: SearchMode,
+    /// The first entry is for one fault per run, the next for two, and so on.
+    setups: &'a [FaultCountSetup],
+    targeted_faults: &'a [TargetedFault],
+    /// Whether the cluster was large enough to try a sample of single faults before the full search.
+    was_screened: bool,
+    /// Whether the search ended early because an initial sample of single faults made the upgrade plan fail.
+    stopped_after_screening: bool,
+    stages: Vec<ProofStage>,
+    /// When the fault-free upgrade starts and ends, once that is known.
+    upgrade_period: Option<(Time, Time)>,
+    /// The drains, leader failovers and API server restarts of the fault-free upgrade, by label, for charts.
+    notable_periods: Vec<(&'static str, Vec<(Time, Time)>)>,
+    windows: Option<VulnerableWindows>,
+    /// Why no fault could be injected, if one was requested.
+    no_injection_reason: Option<&'static str>,
+    runner: BatchRunner<'a, 'w>,
+}
+
+/// Searches seeds and faults for an invariant violation, without varying the scenario's assumed values.
+pub(in crate::prove) fn search_for_violation(
+    scenario: &Scenario,
+    options: &ProveOptions,
+    mode: SearchMode,
+    work: &mut ExecOptions<'_>,
+) -> Result<Proof, SearchFailure> {
+    let checks = if options.statics { checks::all(scenario) } else { Vec::new() };
+    let setup = |faults| {
+        let scenario = with_objective_for(scenario, options, faults, &[]);
+        FaultCountSetup { classifier: HarmClassifier::new(&scenario, faults), scenario }
+    };
+    let setups = (1..=options.faults).map(setup).collect_vec();
+    let targeted_faults = TargetedFault::excluding_client_nodes(&options.kinds, &scenario.spec);
+    let (stop, is_out_of_time) = (work.stop, work.over);
+    let mut search = ProofSearch {
+        scenario,
+        options,
+        mode,
+        setups: &setups,
+        targeted_faults: &targeted_faults,
+        was_screened: false,
+        stopped_after_screening: false,
+        stages: Vec::new(),
+        upgrade_period: None,
+        notable_periods: Vec::new(),
+        windows: None,
+        no_injection_reason: None,
+        runner: BatchRunner::new(work)?.with_shard(mode.options.part),
+    };
+    search.run()?;
+    if mode.depth >= FaultAnalysisDepth::VulnerableWindows {
+        search.measure_vulnerable_windows()?;
+    }
+    // A shard runs only part of the search, so the counterexample is built later, when the shards are merged.
+    let needs_counterexample = mode.options.part.is_none() && mode.depth >= FaultAnalysisDepth::Counterexample;
+    let counterexample = if needs_counterexample { search.first_counterexample()? } else { None };
+    let mut proof = search.into_proof(checks, counterexample);
+    if proof.verdict == Verdict::Holds && !scenario.faults.is_empty() {
+        proof.next = match unfired_fault_hints(scenario, stop) {
+            Err(SearchFailure::Stopped) if is_out_of_time() => Vec::new(),
+            hints => hints?,
+        };
+    }
+    Ok(proof)
+}
+
+impl<'a> ProofSearch<'a, '_> {
+    fn run(&mut self) -> Result<(), SearchFailure> {
+        let weighs = self.options.faults_per_hour.is_some();
+        let hurries = self.mode.options.fail_fast && self.options.faults > 0 && !weighs;
+        let mut calm = SeedSampler::default();
+        if hurries {
+            self.sample_seeds(&mut calm, 0, INITIAL_FAULT_FREE_SEEDS)?;
+            if !calm.has_failing_seed() && !self.runner.poll_is_out_of_time() {
+                self.inject_single_faults()?;
+            }
+        } else if self.mode.screening == FaultSampleScreening::Allowed
+            && self.mode.options == SearchOptions::default()
+            && !weighs
+        {
+            self.sample_seeds(&mut calm, 0, INITIAL_FAULT_FREE_SEEDS)?;
+            let is_open = !calm.has_failing_seed() && !self.runner.has_timed_out();
+            if self.options.faults > 0 && is_open && screening::has_many_events(calm.totals()) {
+                self.screen_single_faults()?;
+            }
+        }
+        if !self.is_refuted() {
+            self.sample_seeds(&mut calm, 0, u64::MAX)?;
+        }
+        self.stages.insert(0, ProofStage::sampled(calm.finish(0), 0, self.options.confidence));
+        if self.is_refuted() && !weighs || self.options.faults == 0 || self.runner.poll_is_out_of_time() {
+            return Ok(());
+        }
+        if !hurries {
+            self.inject_single_faults()?;
+        }
+        if self.no_injection_reason.is_some() {
+            return Ok(());
+        }
+        for faults in 1..=self.options.faults {
+            if faults == 2 && !self.is_refuted() {
+                self.inject_fault_pairs()?;
+            }
+            if self.is_refuted() && !weighs || self.runner.poll_is_out_of_time() {
+                return Ok(());
+            }
+            let mut sampling = SeedSampler::default();
+            self.sample_seeds(&mut sampling, faults, u64::MAX)?;
+            let aimed = self.targeted_faults.len() as u64;
+            self.stages.push(ProofStage::sampled(sampling.finish(faults), aimed, self.options.confidence));
+        }
+        Ok(())
+    }
+
+    fn setup_for(&self, fault_count: u32) -> Option<&'a FaultCountSetup> {
+        self.setups.get(fault_count.checked_sub(1)? as usize)
+    }
+
+    fn enumeration_inputs<'f>(&self, fault_count: usize, targeted_faults: &'f [TargetedFault]) -> FaultEnumeration<'f>
+    where
+        'a: 'f,
+    {
+        let (FaultCountSetup { scenario, classifier }, stop) = (&self.setups[fault_count - 1], self.runner.stop_flag());
+        FaultEnumeration { scenario, classifier, targeted_faults, coverage: self.mode.options.reach, stop }
+    }
+
+    /// Runs the fault-free upgrade to find when to inject single faults. `None` if the time budget ran out.
+    fn find_injection_points(&mut self) -> Result<Option<SingleFaultContext<'a>>, SearchFailure> {
+        let context = SingleFaultContext::from_fault_free_run(self.enumeration_inputs(1, self.targeted_faults));
+        none_if_timed_out(self.runner.fail_if_cancelled(context))
+    }
+
+    /// Injects a sample of the single faults, and keeps the result only if it makes the upgrade plan fail.
+    fn screen_single_faults(&mut self) -> Result<(), SearchFailure> {
+        self.was_screened = true;
+        let Some(context) = self.find_injection_points()? else { return Ok(()) };
+        if let Some(found) = screening::run_fault_sample_for_failure(&context, &mut self.runner)? {
+            self.upgrade_period = Some(context.injection_points.during);
+            self.notable_periods = context.notable_periods.clone();
+            self.stopped_after_screening = true;
+            self.stages.push(ProofStage::singles(found));
+        }
+        Ok(())
+    }
+
+    /// Injects one fault per run, at each candidate time of the fault-free upgrade.
+    fn inject_single_faults(&mut self) -> Result<(), SearchFailure> {
+        let Some(context) = self.find_injection_points()? else { return Ok(()) };
+        self.upgrade_period = Some(context.injection_points.during);
+        self.notable_periods = context.notable_periods.clone();
+        let found = singles::enumerate_single_faults(&context, self.mode.options.fail_fast, &mut self.runner)?;
+        if found.complete && found.tally.runs == 0 {
+            self.no_injection_reason = Some(match self.targeted_faults.is_empty() {
+                true => "none of the requested fault kinds has a target in this cluster",
+                false => {
+                    "the upgrade has no phases and changes nothing, so there is no point at which to inject a fault"
+                }
+            });
+            return Ok(());
+        }
+        self.stages.push(ProofStage::singles(found));
+        Ok(())
+    }
+
+    /// Injects pairs of faults. Only the kinds in [`FaultSet::Core`] are used, which are few enough to enumerate.
+    fn inject_fault_pairs(&mut self) -> Result<(), SearchFailure> {
+        let core_faults = self.targeted_faults.iter().filter(|it| it.kind.set == FaultSet::Core).copied().collect_vec();
+        if !core_faults.is_empty() {
+            let results = pairs::enumerate_fault_pairs(self.enumeration_inputs(2, &core_faults), &mut self.runner)?;
+            self.stages.push(ProofStage::pairs(results));
+        }
+        Ok(())
+    }
+
+    fn targets_of(&self, kind: &'static FaultEntry) -> Vec<TargetedFault> {
+        TargetedFault::excluding_client_nodes(&[kind], &self.scenario.spec)
+    }
+
+    fn targets_by_kind(&self) -> Vec<Vec<TargetedFault>> {
+        self.options.kinds.iter().map(|kind| self.targets_of(kind)).filter(|targets| !targets.is_empty()).collect_vec()
+    }
+
+    /// Continues sampling seeds with this number of faults, up to about seed `last_seed`.
+    fn sample_seeds(
+        &mut self,
+        sampling: &mut SeedSampler,
+        fault_count: u32,
+        last_seed: u64,
+    ) -> Result<(), SearchFailure> {
+        let least = if self.options.faults_per_hour.is_some() { weighing::MIN_SEEDS } else { 0 };
+        let question = SamplingOptions {
+            simulator: FaultedRunSimulator {
+                scenario: &with_objective_for(self.scenario, self.options, fault_count, &[]),
+                classifier: self.setup_for(fault_count).map(|setup| &setup.classifier),
+                stop: self.runner.stop_flag(),
+            },
+            fault_count,
+            test: RateTest { bound: self.options.bound, risk: 1.0 - self.options.confidence },
+            targets_by_kind: &self.targets_by_kind(),
+            injection_period: self.upgrade_period.unwrap_or_default(),
+            seed_count_range: least.min(self.options.seeds)..=self.options.seeds,
+        };
+        sampling.run_seeds_until_decided(&question, last_seed, &mut self.runner)
+    }
+
+    /// For each violation that single faults have caused, measures for how long during the upgrade a fault causes it.
+    fn measure_vulnerable_windows(&mut self) -> Result<(), SearchFailure> {
+        let (Some((_, end)), Some(setup)) = (self.upgrade_period, self.setups.first()) else { return Ok(()) };
+        let is_cut_short = self.stopped_after_screening || self.mode.options.fail_fast && self.is_refuted();
+        // Skip this in a shard, which sees only some violations. When faults do harm is measured after shards merge.
+        if self.mode.options.part.is_some() || is_cut_short || self.stages[0].tally.refuted > 0 {
+            return Ok(());
+        }
+        let events = self.stages.iter().fold(0_u64, |events, stage| events.saturating_add(stage.tally.events));
+        let per_run = self.stages[0].tally.events / self.stages[0].tally.runs.max(1);
+        let stop = self.runner.stop_flag();
+        let question = windows::VulnerableWindowOptions {
+            simulator: FaultedRunSimulator { scenario: &setup.scenario, classifier: Some(&setup.classifier), stop },
+            targeted_faults: self.targeted_faults,
+            known_violations: &self.violations_so_far(),
+            upgrade_end: end,
+            total_runs: events / VULNERABLE_WINDOW_BUDGET_DIVISOR / per_run.max(1),
+            max_runs_per_stratum: self.options.seeds,
+        };
+        let (windows, tally) = windows::measure_vulnerable_windows(&question, &mut self.runner)?;
+        if tally.refuted > 0 && self.stages.iter().all(|stage| stage.faults != 1 || stage.tally.refuted == 0) {
+            let position = self.stages.partition_point(|stage| stage.faults <= 1);
+            let aimed = self.targeted_faults.len() as u64;
+            self.stages.insert(position, ProofStage::from_vulnerable_window_runs(tally, aimed));
+        }
+        self.windows = Some(windows);
+        Ok(())
+    }
+
+    /// The counterexample from the first stage that has a failing run, if there is one.
+    fn first_counterexample(&self) -> Result<Option<Counterexample>, SearchFailure> {
+        let first_failure = self.stages.iter().find_map(|stage| Some((stage.faults, stage.tally.first.as_ref()?)));
+        let Some((faults, run)) = first_failure else { return Ok(None) };
+        let minimize = !self.runner.has_timed_out() && !self.mode.options.fail_fast;
+        if minimize {
+            self.runner.report_progress("minimizing the counterexample", 0, 0);
+        }
+        let adjusted = with_objective_for(self.scenario, self.options, faults, &[]);
+        let classifier = self.setup_for(faults).map(|setup| &setup.classifier);
+        counterexample::build_counterexample(self.scenario, adjusted, classifier, run, minimize, &self.runner).map(Some)
+    }
+
+    /// The violations found so far, without duplicates. Excludes the runs that only validate early stopping, and the
+    /// initial sample of faults if the full search repeats it.
+    fn violations_so_far(&self) -> Violations {
+        let is_repeated = |batch: &str| batch.starts_with(FAULT_SAMPLE_BATCH_PREFIX) && !self.stopped_after_screening;
+        self.runner
+            .violations_of_batches(|batch| !batch.starts_with(EARLY_STOPPED_RUN_BATCH_PREFIX) && !is_repeated(batch))
+    }
+
+    fn fault_risks(&self) -> Risks {
+        let found = self.violations_so_far();
+        // The risk plot shows the timeline of the seed on which faults are injected systematically. Add points from
+        // other seeds only for fault kinds that would otherwise be missing.
+        let enumerated = self.runner.violations_of_batches(|batch| match self.stopped_after_screening {
+            true => batch.starts_with(FAULT_SAMPLE_BATCH_PREFIX),
+            false => {
+                batch.starts_with(EQUIVALENT_FAULTS_BATCH_PREFIX) || batch.starts_with(FULL_FAULT_RUN_BATCH_PREFIX)
+            }
+        });
+        let plotted = enumerated.marks.iter().map(|mark| &mark.kind).collect_set();
+        let sampled = found.marks.iter().filter(|mark| !plotted.contains(&mark.kind));
+        let marks = enumerated.marks.iter().chain(sampled).cloned().collect_vec();
+        let kinds =
+            self.targets_by_kind().iter().map(|aimed| (aimed[0].kind.entry.name, aimed.len() as u64)).collect_vec();
+        let map = RiskPlotData {
+            target_counts_by_kind: kinds,
+            points: marks,
+            end: self.upgrade_period.unwrap_or_default().1,
+            notable_periods: self.notable_periods.clone(),
+        };
+        let mut risks = Risks::new(&found, &enumerated, self.windows.as_ref(), map, self.options.confidence);
+        risks.assume(self.options.faults_per_hour.map(FailureRate::FaultsPerHour).unwrap_or_default());
+        risks
+    }
+
+    /// The probability that an upgrade fails, if a fault rate was given and the upgrade's duration is known.
+    fn failure_probability(&self) -> Option<FailureProbability> {
+        let (from, to) = self.upgrade_period?;
+        let rate = self.options.faults_per_hour?;
+        let counts =
+            |stage: &ProofStage| (stage.faults, TrialCounts { failed: stage.tally.refuted, runs: stage.tally.runs });
+        let sampled = self.stages.iter().filter(|stage| stage.rate.is_some()).map(counts).collect_vec();
+        Some(weighing::failure_probability(
+            &sampled,
+            self.options.faults,
+            rate,
+            self.options.confidence,
+            to.since(from),
+        ))
+    }
+
+    fn is_refuted(&self) -> bool {
+        self.stages.iter().any(|stage| stage.tally.refuted > 0)
+    }
+
+    fn into_proof(self, checks: Vec<StaticFinding>, counterexample: Option<Counterexample>) -> Proof {
+        let (plan, ask) = (self.scenario, self.options);
+        let undecided = self.undecided_reasons();
+        let verdict = match (self.is_refuted(), undecided.is_empty()) {
+            (true, _) => Verdict::Refuted,
+            (false, true) => Verdict::Holds,
+            (false, false) => Verdict::Undecided,
+        };
+        let objectives = (0..=ask.faults).map(|faults| PassCriteria {
+            faults,
+            own: faults == 0 || plan.objective_with_faults.iter().any(|(number, _)| *number <= faults),
+            says: describe_pass_criteria(
+                &with_objective_for(plan, ask, faults, &[]),
+                faults > 0 && !scenario_limits_time_at_risk(plan, faults),
+            ),
+        });
+        let (weighed, risks) = (self.failure_probability(), self.fault_risks());
+        let violations = self.runner.batches.iter().map(|(name, batch)| (name.clone(), batch.violations.clone()));
+        let mut digest = blake3::Hasher::new();
+        for stage in &self.stages {
+            digest.update(stage.tally.digest.as_bytes());
+        }
+        let without_target = ask.kinds.iter().filter(|kind| self.targets_of(kind).is_empty());
+        let without_target = without_target.map(|kind| kind.entry.name).collect_vec();
+        let outage = outage::terms(plan);
+        Proof {
+            schema: 1,
+            scenario: ScenarioId { name: plan.name.clone(), hash: plan.hash.clone() },
+            model_version: MODEL_VERSION.to_owned(),
+            samplers: sampler_fingerprint(),
+            strategy: plan.strategy.name().to_owned(),
+            verdict,
+            finding: summary_sentence(verdict, plan, ask, &self.stages, counterexample.as_ref(), &risks),
+            levels: Vec::new(),
+            findings: Vec::new(),
+            risks,
+            quiet_day: ControlRunComparison::from_stages(&self.stages),
+            next: Vec::new(),
+            undecided: if verdict == Verdict::Undecided { undecided } else { Vec::new() },
+            caveats: Caveats::default(),
+            existing_problems: Vec::new(),
+            scope: Scope { without_target, ..Scope::new(ask, self.mode.options) },
+            objectives: objectives.collect_vec(),
+            outage_s: outage::sum(&outage).as_secs_f64(),
+            outage,
+            checks,
+            stages: self.stages,
+            stopped_after_screening: self.stopped_after_screening,
+            was_screened: self.was_screened,
+            counterexample,
+            weighed,
+            digest: digest.finalize().to_hex()[..32].to_owned(),
+            over_after: self.runner.time_checks_before_timeout(),
+            violations: violations.filter(|(_, found)| !found.groups.is_empty()).collect_map(),
+            batches: self.runner.batches.into_iter().map(|(name, batch)| (name, batch.tally)).collect_vec(),
+        }
+    }
+
+    /// The reasons why the search over seeds and faults reached no verdict, one per line.
+    fn undecided_reasons(&self) -> Vec<String> {
+        let mut missing =
+            self.no_injection_reason.iter().map(|why| format!("no fault was injected: {why}")).collect_vec();
+        for stage in self.stages.iter().filter(|stage| !stage.complete || stage.tally.undecided > 0) {
+            let faults = count_phrase(stage.faults, "fault");
+            let all = stage.tally.runs >= self.options.seeds;
+            missing.push(match (stage.tally.undecided, stage.decision, stage.rate) {
+                (0, None, Some(rate)) if all => format!(
+                    "{} runs with {faults} are too few to show a failure rate below {} (it may be up to {:.4}); \
+                     raise --seeds or --bound",
+                    stage.tally.runs, self.options.bound, rate[1]
+                ),
+                (0, ..) => format!("the time budget ran out after {} runs with {faults}", stage.tally.runs),
+                (limited, ..) => format!(
+                    "{limited} runs with {faults} hit a simulation limit (see [limits]) before reaching a verdict"
+                ),
+            });
+        }
+        let expected = self.options.faults as usize + 1;
+        if self.stages.iter().filter(|stage| stage.rate.is_some()).count() < expected && missing.is_empty() {
+            missing.push("the time budget ran out before all stages of the proof had run".to_owned());
+        }
+        let hidden = self.scenario.spec.control_plane.managed;
+        if hidden && self.options.laws.as_ref().is_some_and(|asked| asked.contains(&laws::ETCD_QUORUM)) {
+            missing.push(
+                "the etcd-quorum invariant cannot be checked: etcd is not observable in this managed control plane"
+                    .to_owned(),
+            );
+        }
+        missing
+    }
+}

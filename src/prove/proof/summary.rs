@@ -1,0 +1,123 @@
+//! Describes a finished search: its result in one sentence and by number of faults, and the faults that never fired.
+
+use std::sync::atomic::AtomicBool;
+
+use crate::base::Collect;
+use crate::prove::ask::ProveOptions;
+use crate::prove::assess::levels::FaultCountVerdict;
+use crate::prove::assess::risk::{Risk, Risks};
+use crate::prove::minimize::counterexample::Counterexample;
+use crate::prove::options::ENUMERATED_SEED;
+use crate::prove::report::{Proof, ProofStage, SearchMethod, count_phrase};
+use crate::prove::runs::batch::{SearchFailure, run_seed};
+use crate::scenario::Scenario;
+use crate::sim::outcome::Verdict;
+
+/// Reports always list the verdicts for up to this number of faults, even if they were not requested.
+const MAX_ALWAYS_LISTED_FAULT_COUNT: u32 = 2;
+
+/// A hint for each fault in the scenario that was never injected, because a passing verdict does not cover it.
+pub(super) fn unfired_fault_hints(plan: &Scenario, stop: &AtomicBool) -> Result<Vec<String>, SearchFailure> {
+    let told = |fault: &String| {
+        format!(
+            "With seed {ENUMERATED_SEED}, this fault in the scenario was never injected: {fault}. Set its `at` to a \
+             time or phase that occurs in the upgrade's timeline."
+        )
+    };
+    Ok(run_seed(plan, ENUMERATED_SEED, false, stop)?.outcome.never_struck.iter().map(told).collect_vec())
+}
+
+/// Summarizes the result of a proof (a search over seeds and faults) in one sentence.
+pub(super) fn summary_sentence(
+    verdict: Verdict,
+    plan: &Scenario,
+    request: &ProveOptions,
+    stages: &[ProofStage],
+    counterexample: Option<&Counterexample>,
+    risks: &Risks,
+) -> String {
+    let runs = stages.iter().fold(0_u64, |runs, stage| runs.saturating_add(stage.tally.runs));
+    match (verdict, counterexample) {
+        (Verdict::Refuted, Some(found)) => {
+            let with = match found.faults {
+                0 if plan.faults.is_empty() => "with no fault injected".to_owned(),
+                0 => "with only the scenario's own faults".to_owned(),
+                n => format!("with {} injected", count_phrase(n as u32, "fault")),
+            };
+            format!("{with}, {}", found.plans_own.message)
+        }
+        (Verdict::Refuted, None) => "at least one run violates an invariant".to_owned(),
+        (Verdict::Holds, _) if request.faults == 0 => {
+            format!("no invariant was violated in {runs} runs without injected faults")
+        }
+        (Verdict::Holds, _) if !risks.residual_risks.is_empty() => format!(
+            "no flaw was found in {runs} runs with up to {}, but {}",
+            count_phrase(request.faults, "injected fault"),
+            count_phrase(risks.residual_risks.len() as u32, "residual risk")
+        ),
+        (Verdict::Holds, _) => {
+            format!(
+                "no invariant was violated in {runs} runs with up to {}",
+                count_phrase(request.faults, "injected fault")
+            )
+        }
+        (Verdict::Undecided, _) => format!("no verdict after {runs} runs"),
+    }
+}
+
+/// The search's verdict for each number of injected faults. All other fields of `proof` must be final.
+pub(super) fn verdicts_by_fault_count(proof: &Proof) -> Vec<FaultCountVerdict> {
+    (0..=proof.scope.faults.max(MAX_ALWAYS_LISTED_FAULT_COUNT))
+        .map(|faults| verdict_for_fault_count(proof, faults))
+        .collect_vec()
+}
+
+fn verdict_for_fault_count(proof: &Proof, faults: u32) -> FaultCountVerdict {
+    let stages = proof.stages.iter().filter(|stage| stage.faults == faults).collect_vec();
+    let is_reduced = |stage: &&ProofStage| match stage.firsts {
+        Some(_) => !proof.scope.every_placement,
+        None => stage.every > 1 || stage.alike.is_some_and(|alike| alike.left_out > 0),
+    };
+    let is_decided = |stage: &&ProofStage| stage.complete && stage.tally.undecided == 0;
+    let verdict = if stages.is_empty() {
+        None
+    } else if stages.iter().any(|stage| stage.tally.refuted > 0) {
+        Some(Verdict::Refuted)
+    } else if stages.iter().all(is_decided) && stages.iter().any(|stage| stage.method == SearchMethod::Sampled) {
+        Some(proof.caveats.caveat_adjusted_verdict(Verdict::Holds))
+    } else {
+        Some(Verdict::Undecided)
+    };
+    let summary = match verdict {
+        None if faults > proof.scope.faults => format!("not tested (use --faults {faults})"),
+        None if proof.verdict == Verdict::Refuted => "not tested, because fewer faults refute the plan".to_owned(),
+        None => "not tested".to_owned(),
+        Some(verdict) if faults == 0 => fault_free_verdict_text(proof, verdict, &stages),
+        Some(verdict) => summary_with_faults(proof, verdict, faults),
+    };
+    let runs = stages.iter().fold(0_u64, |runs, stage| runs.saturating_add(stage.tally.runs));
+    FaultCountVerdict { faults, verdict, summary, runs, reduced: stages.iter().any(is_reduced) }
+}
+
+fn fault_free_verdict_text(proof: &Proof, verdict: Verdict, stages: &[&ProofStage]) -> String {
+    let is_lossless = stages.iter().all(|stage| stage.tally.lost_max == 0 && stage.tally.exposed_max == 0);
+    let has_clients = proof.caveats.coverage.with_clients > 0;
+    match verdict {
+        Verdict::Holds if is_lossless && has_clients => "zero downtime without faults",
+        Verdict::Holds => "meets the objective without faults",
+        Verdict::Refuted => "violates the objective even without faults",
+        Verdict::Undecided => "no violation found, but not proven",
+    }
+    .to_owned()
+}
+
+fn summary_with_faults(proof: &Proof, verdict: Verdict, faults: u32) -> String {
+    let count = |risks: &[Risk]| risks.iter().filter(|risk| risk.faults == faults).count() as u32;
+    let (flaws, residual) = (count(&proof.risks.flaws), count(&proof.risks.residual_risks));
+    let found = format!("{}, {}", count_phrase(flaws, "flaw"), count_phrase(residual, "residual risk"));
+    match verdict {
+        Verdict::Refuted if flaws == 0 && proof.caveats.strict => format!("{found}, which --strict rejects"),
+        Verdict::Undecided => format!("{found}, but not proven"),
+        Verdict::Holds | Verdict::Refuted => found,
+    }
+}

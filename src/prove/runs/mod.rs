@@ -1,0 +1,6 @@
+//! Runs many simulations in parallel, and adds up their results. Every search is built on it.
+
+pub mod batch;
+pub mod drawn;
+pub mod sweep;
+pub mod tally;
