@@ -83,6 +83,11 @@ impl ProveOptions {
         (!share(self.confidence))
             .then(|| format!("--confidence must be greater than 0 and less than 1, but is {}", self.confidence))
     }
+
+    /// These options with one fault per run, and without the static checks and the weighting by fault rate.
+    pub(super) fn for_nested_search(&self) -> ProveOptions {
+        ProveOptions { faults: 1, statics: false, faults_per_hour: None, ..self.clone() }
+    }
 }
 
 /// The error for an unknown fault kind or fault set.

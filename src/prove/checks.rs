@@ -193,10 +193,6 @@ fn workloads_with_clients<'p>(index: &ScenarioIndex<'p>) -> impl Iterator<Item =
 /// The message and the suggested fix for each problem that a static check finds.
 type MessagesWithFixes = Vec<(String, String)>;
 
-fn message_with_fix_text(message: String, help: &str) -> (String, String) {
-    (message, help.to_owned())
-}
-
 /// A message about a workload, with the fix that `run` would suggest for this cause.
 fn message_with_fix(index: &ScenarioIndex<'_>, app: AppId, cause: Cause, message: String) -> (String, String) {
     (message, format!("fix: {}", index.remedy_for_causes(Some(app), &[cause]).summary()))
@@ -217,38 +213,32 @@ fn check_no_clients(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     let plan = index.plan;
     let served = plan.spec.apps.iter().find(|app| app.replicas > 0).filter(|_| plan.spec.groups.is_empty());
     let message = "the scenario defines no client traffic, so request loss is not tested".to_owned();
-    served
-        .map(|app| (message, format!("add an [app.{}.traffic.users] table with the keys `from` and `rps`", app.name)))
-        .into_iter()
-        .collect_vec()
+    let help = |name| format!("add an [app.{name}.traffic.users] table with the keys `from` and `rps`");
+    Vec::from_iter(served.map(|app| (message, help(&app.name))))
 }
 
 /// Reports the new node requirements of the Kubernetes versions that the upgrade reaches. Skipped for a managed control
 /// plane, whose provider also supplies the node images.
 fn check_node_requirements(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    let plan = index.plan;
-    let plane = &plan.spec.control_plane;
+    let plane = &index.plan.spec.control_plane;
     let crossed =
         host_requirements().filter(|need| !plane.from.at_least(1, need.minor) && plane.to.at_least(1, need.minor));
     let found = |need: &HostRequirement| {
-        message_with_fix_text(format!("starting with Kubernetes 1.{}, {}", need.minor, need.what), need.help)
+        (format!("starting with Kubernetes 1.{}, {}", need.minor, need.what), need.help.to_owned())
     };
     crossed.filter(|_| !plane.managed).map(found).collect_vec()
 }
 
 fn check_no_pre_stop(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     check_workloads_with_clients(index, Cause::NoPreStop, |id, app| {
-        (index.shutdown_delay(id).is_zero()
-            && !index.is_cluster_dns(id)
-            && !index.is_pod_shutdown_irrelevant_to_clients(id)
-            && app.on_sigterm != OnSigterm::Ignore)
-            .then(|| {
-                format!(
-                    "workload `{}` has no preStop hook, so a terminating pod stops listening while kube-proxy still \
+        let exits_at_once = index.shutdown_delay(id).is_zero() && app.on_sigterm != OnSigterm::Ignore;
+        (exits_at_once && !index.is_cluster_dns(id) && !index.is_pod_shutdown_irrelevant_to_clients(id)).then(|| {
+            format!(
+                "workload `{}` has no preStop hook, so a terminating pod stops listening while kube-proxy still \
                  routes requests to it",
-                    app.name
-                )
-            })
+                app.name
+            )
+        })
     })
 }
 
@@ -406,28 +396,27 @@ fn check_ready_before_serving(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     workloads_with_clients(index).filter_map(found).collect_vec()
 }
 
-fn check_operator_pdbs(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
+/// Applies a static check to each replicated application. The message says that its main workload has `problem`.
+fn check_replicated_apps(
+    index: &ScenarioIndex<'_>,
+    find_cause: fn(&ScenarioIndex<'_>, &ReplicatedApp) -> Option<Cause>,
+    problem: &str,
+) -> MessagesWithFixes {
     let found = |application: &ReplicatedApp| {
-        let (app, cause) = (application.app, operators::permanent_drain_block_cause(index, application)?);
-        let message =
-            format!("workload `{}` blocks every drain of its node: {}", index.app(app).name, explanation_clause(cause));
+        let (app, cause) = (application.app, find_cause(index, application)?);
+        let (initial, rest) = cause.description().explanation.trim_end_matches('.').split_at(1);
+        let message = format!("workload `{}` {problem}: {}{rest}", index.app(app).name, initial.to_lowercase());
         Some(message_with_fix(index, app, cause, message))
     };
     index.plan.layout.operators.applications.iter().filter_map(found).collect_vec()
+}
+
+fn check_operator_pdbs(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
+    check_replicated_apps(index, operators::permanent_drain_block_cause, "blocks every drain of its node")
 }
 
 fn check_app_quorums(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    let found = |application: &ReplicatedApp| {
-        let (app, cause) = (application.app, operators::quorum_weakness_cause(index, application)?);
-        let message = format!("workload `{}` can lose its quorum: {}", index.app(app).name, explanation_clause(cause));
-        Some(message_with_fix(index, app, cause, message))
-    };
-    index.plan.layout.operators.applications.iter().filter_map(found).collect_vec()
-}
-
-fn explanation_clause(cause: Cause) -> String {
-    let (first, rest) = cause.description().explanation.trim_end_matches('.').split_at(1);
-    first.to_lowercase() + rest
+    check_replicated_apps(index, operators::quorum_weakness_cause, "can lose its quorum")
 }
 
 fn check_eviction_webhooks(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
@@ -439,10 +428,10 @@ fn check_eviction_webhooks(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
                 message_with_fix(index, webhook.app, Cause::EvictionDenied, message)
             }),
             None => webhook.rules.iter().any(|rule| rule.resource == "pods/eviction").then(|| {
-                message_with_fix_text(
-                    format!("webhook `{name}` intercepts evictions, and is simulated as admitting all of them"),
-                    "if it denies some, describe that in its `evictions` table; see `rollproof guide operators`",
-                )
+                let help = "if it denies some, describe that in its `evictions` table; see `rollproof guide operators`";
+                let message =
+                    format!("webhook `{name}` intercepts evictions, and is simulated as admitting all of them");
+                (message, help.to_owned())
             }),
         }
     };
@@ -450,8 +439,7 @@ fn check_eviction_webhooks(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
 }
 
 fn check_drain_capacity(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    let plan = index.plan;
-    let spec = &plan.spec;
+    let spec = &index.plan.spec;
     let tight = |(id, pool): (crate::world::ids::PoolId, &crate::world::spec::PoolSpec)| {
         if !pool.runs_apps || !pool.upgrade || pool.count < 2 {
             return None;
@@ -476,42 +464,30 @@ fn check_drain_capacity(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
             pool.name, left
         );
         full.then(|| {
-            message_with_fix_text(
-                message,
-                "add a node to the pool, or use a strategy that adds a surge node before each drain",
-            )
+            (message, "add a node to the pool, or use a strategy that adds a surge node before each drain".to_owned())
         })
     };
     spec.pools.entries().filter_map(tight).collect_vec()
 }
 
 fn check_etcd_failure_tolerance(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    let plan = index.plan;
-    let voters = plan.spec.control_plane.replicas;
-    if plan.spec.control_plane.managed || voters == 0 || (voters - 1) / 2 >= 2 {
+    let voters = index.plan.spec.control_plane.replicas;
+    if index.plan.spec.control_plane.managed || voters == 0 || (voters - 1) / 2 >= 2 {
         return Vec::new();
     }
     let message = match voters {
-        1 | 2 => {
-            format!(
-                "etcd has only {voters} voting member{}, so it loses quorum whenever one member is down",
-                if voters == 1 { "" } else { "s" }
-            )
-        }
+        1 => "etcd has only 1 voting member, so it loses quorum whenever one member is down".to_owned(),
+        2 => "etcd has only 2 voting members, so it loses quorum whenever one member is down".to_owned(),
         _ => format!(
             "etcd has {voters} voting members, so one more failure while a control-plane node is being replaced \
              breaks quorum"
         ),
     };
-    vec![message_with_fix_text(
-        message,
-        "use five control-plane nodes, so that etcd tolerates one failure during the upgrade",
-    )]
+    vec![(message, "use five control-plane nodes, so that etcd tolerates one failure during the upgrade".to_owned())]
 }
 
 fn check_tcp_health_check(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    let plan = index.plan;
-    let plane = &plan.spec.control_plane;
+    let plane = &index.plan.spec.control_plane;
     if plane.load_balancer.check != HealthCheck::Tcp || plane.api_server.shutdown_delay.is_zero() {
         return Vec::new();
     }
@@ -520,8 +496,5 @@ fn check_tcp_health_check(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
          shutdown delay ({})",
         plane.api_server.shutdown_delay
     );
-    vec![message_with_fix_text(
-        message,
-        "make the API load balancer check /readyz: load_balancer = { check = \"readyz\" }",
-    )]
+    vec![(message, "make the API load balancer check /readyz: load_balancer = { check = \"readyz\" }".to_owned())]
 }

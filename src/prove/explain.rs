@@ -54,11 +54,9 @@ fn events_before_violation(finished: &FinishedRun, reason: &Reason) -> Vec<Causa
         Some((_, period)) => causal_chain(trace, period.start_event_index),
         None => chain_to_first_violation(finished, reason),
     };
-    steps.extend(
-        PropagationOutage::find_in(trace)
-            .into_iter()
-            .flat_map(|unheard| explain_longest_period_at_risk(trace, unheard)),
-    );
+    if let Some(outage) = PropagationOutage::find_in(trace) {
+        steps.extend(explain_longest_period_at_risk(trace, outage));
+    }
     steps
 }
 
@@ -115,25 +113,20 @@ fn causal_chain_step(trace: &Trace, record_index: usize, depth: usize) -> Causal
 
 /// Explains the longest period at risk of dropping requests. Says which component on the path of pod status updates was
 /// down and why, and when the outage and the risk ended.
-fn explain_longest_period_at_risk(
-    trace: &Trace,
-    PropagationOutage { risk_period: exposure, outage_period: absence }: PropagationOutage,
-) -> Vec<CausalStep> {
+fn explain_longest_period_at_risk(trace: &Trace, found: PropagationOutage) -> Vec<CausalStep> {
+    let PropagationOutage { risk_period, outage_period } = found;
     let text = format!(
         "the longest period at risk of dropping requests lasted {:.1} s; during that period:",
-        exposure.duration(trace).as_secs_f64()
+        risk_period.duration(trace).as_secs_f64()
     );
     let mut steps = vec![CausalStep { depth: 0, text, reference: None }];
     steps.extend(
-        causal_chain(trace, absence.start_event_index)
+        causal_chain(trace, outage_period.start_event_index)
             .into_iter()
             .map(|step| CausalStep { depth: step.depth + 1, ..step }),
     );
-    let ends = [absence.end_event_index, exposure.last_api_timeout(trace), exposure.end_event_index]
-        .into_iter()
-        .flatten()
-        .collect_set();
-    steps.extend(ends.into_iter().map(|place| causal_chain_step(trace, place, 1)));
+    let ends = [outage_period.end_event_index, risk_period.last_api_timeout(trace), risk_period.end_event_index];
+    steps.extend(ends.into_iter().flatten().collect_set().into_iter().map(|place| causal_chain_step(trace, place, 1)));
     steps
 }
 
@@ -167,12 +160,9 @@ fn explain_quorum_loss(trace: &Trace, last_record_index: usize) -> Vec<CausalSte
                     | Fact::MemberStopped { .. }
             )
         };
-        let places = places.iter().filter(telling);
-        steps.extend(
-            places
-                .enumerate()
-                .map(|(depth, place)| causal_chain_step(trace, *place, depth.min(MAX_CAUSAL_CHAIN_INDENT))),
-        );
+        for (depth, place) in places.iter().filter(telling).enumerate() {
+            steps.push(causal_chain_step(trace, *place, depth.min(MAX_CAUSAL_CHAIN_INDENT)));
+        }
     }
     let depth = steps.last().map_or(0, |step: &CausalStep| (step.depth + 1).min(MAX_CAUSAL_CHAIN_INDENT));
     steps.push(causal_chain_step(trace, last_record_index, depth));
@@ -190,11 +180,8 @@ fn explain_blocked_upgrade(finished: &FinishedRun) -> Vec<CausalStep> {
     let mut steps = began.into_iter().map(|place| causal_chain_step(trace, place, 0)).collect_vec();
     steps.extend(refused.map(|place| causal_chain_step(trace, place, 1)));
     if let Some(blocker) = &finished.outcome.upgrade.blocker {
-        steps.push(CausalStep {
-            depth: steps.len().min(MAX_CAUSAL_CHAIN_INDENT),
-            text: format!("the upgrade is blocked: {blocker}"),
-            reference: None,
-        });
+        let text = format!("the upgrade is blocked: {blocker}");
+        steps.push(CausalStep { depth: steps.len().min(MAX_CAUSAL_CHAIN_INDENT), text, reference: None });
     }
     steps
 }

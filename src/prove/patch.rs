@@ -58,7 +58,7 @@ use super::runs::batch::{
 use crate::base::{Collect, DynSort, Version};
 use crate::config::Setting;
 use crate::import::patch::{
-    APPLY_SCRIPT_FILE_NAME, PatchDraft, PatchOutcome as Planned, SettingChangeRequest, patch_folder_files, plan_patches,
+    APPLY_SCRIPT_FILE_NAME, PatchDraft, PatchOutcome, SettingChangeRequest, patch_folder_files, plan_patches,
 };
 use crate::import::{Imported, InputFiles, Options, UnusableInput, import};
 use crate::scenario::{self, Scenario};
@@ -175,9 +175,9 @@ impl Patch {
         let (mut included, mut manual) = (Vec::new(), Vec::new());
         for (index, change) in advice.changes.iter().enumerate() {
             let instruction = match draft.outcomes.get(index) {
-                Some(Planned::Patched) => None,
-                Some(Planned::Manual(instruction)) => Some(instruction.clone()),
-                Some(Planned::NoMatchingField) | None => Some(
+                Some(PatchOutcome::Patched) => None,
+                Some(PatchOutcome::Manual(instruction)) => Some(instruction.clone()),
+                Some(PatchOutcome::NoMatchingField) | None => Some(
                     operator_edit_instruction(change, advice)
                         .unwrap_or_else(|| manual_change_instruction(change, &advice.strategy)),
                 ),
@@ -275,17 +275,11 @@ struct SeedResult {
 
 impl SeedResult {
     fn from_run(seed: u64, outcome: Outcome) -> SeedResult {
-        let figures = SeedResults {
-            lost: outcome.requests.lost,
-            exposed_s: outcome.requests.exposed_s,
-            seconds: outcome.upgrade.seconds,
-            extra_node_hours: outcome.cost.extra_node_hours,
-            ..SeedResults::default()
-        };
+        let metrics = SeedResults::from_run(&outcome);
         let by_app = outcome.requests.by_app.into_iter();
         let affected =
             by_app.filter(|(_, share)| share.lost > 0 || share.exposed_s > 0.0).map(|(name, _)| name).collect_vec();
-        SeedResult { seed, verdict: outcome.verdict, metrics: figures, affected_workloads: affected }
+        SeedResult { seed, verdict: outcome.verdict, metrics, affected_workloads: affected }
     }
 }
 
@@ -358,20 +352,13 @@ impl PatchTrial {
             }
             failing.remove(0);
         };
-        let highest =
-            |figure: fn(&SeedResults) -> f64| samples.iter().map(|it| figure(&it.metrics)).fold(0.0, f64::max);
+        let mut figures = SeedResults::default();
+        samples.iter().for_each(|sample| figures.add_seeds(sample.metrics));
         let affected = failing.iter().flat_map(|sample| &sample.affected_workloads).collect_set();
         Ok(PatchTrial {
             verdict: outcome.verdict,
             seed: outcome.seed,
-            figures: SeedResults {
-                seeds: samples.len() as u64,
-                failing: failing.len() as u64,
-                lost: samples.iter().map(|sample| sample.metrics.lost).sum(),
-                exposed_s: highest(|it| it.exposed_s),
-                seconds: highest(|it| it.seconds),
-                extra_node_hours: highest(|it| it.extra_node_hours),
-            },
+            figures: SeedResults { failing: failing.len() as u64, ..figures },
             affected: affected.into_iter().cloned().collect_vec(),
             reason: outcome.reasons.first().map(|reason| reason.message.clone()),
             caveats: outcome.caveats,

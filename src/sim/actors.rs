@@ -75,9 +75,9 @@ impl ActorRunners {
     pub(super) fn new(scenario: &Scenario, world: &mut World) -> ActorRunners {
         let mut drivers = ActorRunners {
             must_reach_target_version: end_state::must_upgrade_to_target_version(scenario),
+            zone_rebalancer: Some(scenario.rebalancing.clone()),
             ..ActorRunners::default()
         };
-        drivers.zone_rebalancer = Some(scenario.rebalancing.clone());
         drivers.add_actor(scenario.build_upgrade_tool(), None, world);
         drivers.runners[0].initial_state = Some(scenario.build_upgrade_tool().into());
         for (app, asked) in scenario.spec.apps.entries() {
@@ -134,10 +134,6 @@ impl ActorRunners {
     /// The runbook that the upgrade tool is executing, if the strategy is a runbook.
     pub(super) fn runbook(&self) -> Option<&RunbookRun> {
         self.runners.first()?.actor.as_runbook()
-    }
-
-    pub(super) fn has_upgrade_tool(&self) -> bool {
-        !self.runners.is_empty()
     }
 
     /// Whether the upgrade tool or a rollout has a timer set or a command awaiting a response.

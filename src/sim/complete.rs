@@ -88,10 +88,9 @@ impl Simulation {
         ending: &UpgradeEnding,
         limit: SimulationLimitReached,
     ) -> Result<FinishedRun, RunError> {
-        let digest = self.digest.hex();
         let recorder = self.recorder.take();
         let trace = recorder.map(|recorder| recorder.into_trace(&self.world, self.faults.fault_labels(&self.world)));
-        let mut outcome = evaluate::build_outcome(scenario, &self, ending, limit, digest, self.seed, trace.as_ref());
+        let mut outcome = evaluate::build_outcome(scenario, &self, ending, limit, trace.as_ref());
         if self.totals_only {
             return Ok(FinishedRun { outcome, trace });
         }

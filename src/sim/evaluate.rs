@@ -29,8 +29,7 @@ pub(super) fn build_outcome(
     run: &Simulation,
     ending: &UpgradeEnding,
     limit: SimulationLimitReached,
-    digest: String,
-    seed: u64,
+
     trace: Option<&Trace>,
 ) -> Outcome {
     let requests = collect_request_statistics(run);
@@ -58,7 +57,7 @@ pub(super) fn build_outcome(
         schema: 1,
         scenario: ScenarioId { name: scenario.name.clone(), hash: scenario.hash.clone() },
         model_version: super::MODEL_VERSION.to_owned(),
-        seed,
+        seed: run.seed,
         strategy: scenario.strategy.name().to_owned(),
         presets: scenario.presets.clone(),
         never_struck: run.faults.describe_unfired_faults(&run.world),
@@ -90,7 +89,7 @@ pub(super) fn build_outcome(
         pdb_violations: figures.budget.0,
         events: run.event_count,
         sim_seconds: now.secs_f64(),
-        digest,
+        digest: run.digest.hex(),
     }
 }
 

@@ -84,17 +84,17 @@ enum FaultState {
 
 impl FaultInjector {
     pub(super) fn new(scenario: &Scenario, world: &mut World) -> FaultInjector {
-        let draws = world.draws().clone();
         let specs: Arc<[FaultSpec]> = scenario.faults.clone().into();
         let shares: Arc<[(usize, Ratio)]> = scenario.fault_progress_triggers().collect();
+        let stream = |index: usize| new_fault_random_stream(&specs[..index], &specs[index], world);
         let mut faults = FaultInjector {
-            random_streams: fault_arrival_random_streams(&specs, world),
+            random_streams: (0..specs.len()).map(stream).collect_vec(),
             states: vec![FaultState::AwaitingTrigger; specs.len()],
             first_injection_and_count: vec![None; specs.len()],
             progress: if shares.is_empty() { UpgradeProgress::default() } else { UpgradeProgress::new(world) },
             progress_triggers: shares,
             specs,
-            random_source: draws,
+            random_source: world.draws().clone(),
             scheduled_count: 0,
             last_activity_at: Time::ZERO,
             scripted_changes: Vec::new(),
@@ -117,10 +117,8 @@ impl FaultInjector {
 
     /// The upgrade progress, as a fraction, that triggers this fault. `None` if it has another kind of trigger.
     fn trigger_progress_fraction(&self, fault_index: usize) -> Option<Ratio> {
-        self.progress_triggers
-            .binary_search_by_key(&fault_index, |(fault, _)| *fault)
-            .ok()
-            .map(|found| self.progress_triggers[found].1)
+        let position = self.progress_triggers.binary_search_by_key(&fault_index, |(fault, _)| *fault).ok()?;
+        Some(self.progress_triggers[position].1)
     }
 
     /// Describes the faults that were never injected, with their triggers. Recurring faults need not fire.
@@ -135,10 +133,8 @@ impl FaultInjector {
             };
             Some(format!("{}, scheduled for {trigger}", fault_label(spec, world)))
         };
-        (0..self.specs.len())
-            .filter(|index| self.first_injection_and_count[*index].is_none())
-            .filter_map(describe)
-            .collect_vec()
+        let unfired = (0..self.specs.len()).filter(|index| self.first_injection_and_count[*index].is_none());
+        unfired.filter_map(describe).collect_vec()
     }
 
     /// The faults that were injected, in the scenario's order. `upgrade_end` is when the upgrade tool ended, if it has.
@@ -147,23 +143,15 @@ impl FaultInjector {
             let (first, times) = (*fired)?;
             let during_upgrade = upgrade_end.is_none_or(|upgrade_end| first < upgrade_end);
             let is_recurring = matches!(spec.trigger, Trigger::Every(_));
-            Some(FiredFault {
-                fault: fault_label(spec, world),
-                at_s: first.secs_f64(),
-                times,
-                during_upgrade,
-                is_recurring,
-            })
+            let (fault, at_s) = (fault_label(spec, world), first.secs_f64());
+            Some(FiredFault { fault, at_s, times, during_upgrade, is_recurring })
         };
         self.specs.iter().zip(&self.first_injection_and_count).filter_map(describe).collect_vec()
     }
 
     /// Adds a fault that fires at `at`, or on its own trigger if `at` is `None`.
     pub(super) fn add_fault(&mut self, fault: FaultSpec, at: Option<Time>, world: &mut World) {
-        self.random_streams.push(FaultTimeRandomStream {
-            name: fault_random_stream_name(&self.specs, &fault, world),
-            sample_count: 0,
-        });
+        self.random_streams.push(new_fault_random_stream(&self.specs, &fault, world));
         self.specs = self.specs.iter().cloned().chain([fault]).collect();
         self.states.push(FaultState::AwaitingTrigger);
         self.first_injection_and_count.push(None);
@@ -362,22 +350,15 @@ fn fault_label(spec: &FaultSpec, world: &World) -> String {
     }
 }
 
-fn fault_arrival_random_streams(specs: &[FaultSpec], world: &World) -> Vec<FaultTimeRandomStream> {
-    let clock = |(index, spec)| FaultTimeRandomStream {
-        name: fault_random_stream_name(&specs[..index], spec, world),
-        sample_count: 0,
-    };
-    specs.iter().enumerate().map(clock).collect_vec()
-}
-
-/// Names a fault's random stream. Faults with the same kind and target get an ordinal, so that they are independent.
-fn fault_random_stream_name(earlier_faults: &[FaultSpec], spec: &FaultSpec, world: &World) -> Name {
+/// Faults with the same kind and target get an ordinal in their stream's name, so that they are independent.
+fn new_fault_random_stream(earlier_faults: &[FaultSpec], spec: &FaultSpec, world: &World) -> FaultTimeRandomStream {
     let alike = |other: &&FaultSpec| other.kind.entry.name == spec.kind.entry.name && other.target == spec.target;
     let name = Name::new(spec.kind.entry.name).with(Name::new(&spec.target.label(world.spec())));
-    match earlier_faults.iter().filter(alike).count() {
+    let name = match earlier_faults.iter().filter(alike).count() {
         0 => name,
-        place => name.with(Name::new(&place.to_string())),
-    }
+        ordinal => name.with(Name::new(&ordinal.to_string())),
+    };
+    FaultTimeRandomStream { name, sample_count: 0 }
 }
 
 /// Whether `unit` is the node position or node group that a fault trigger names.

@@ -67,17 +67,12 @@ impl Simulation {
                 (step.start..=step.end.unwrap_or(now) + FAILOVER_ATTRIBUTION_WINDOW).contains(&handover.from)
             })
         };
+        let injections = self.statistics.pod_removals.injections.iter();
         RunClientImpact {
             workloads,
             at_risk_until: self.statistics.exposed.last_interval_end(now),
             failovers: self.statistics.failovers.completed.iter().filter(is_planned).copied().collect_vec(),
-            fault_injections: self
-                .statistics
-                .pod_removals
-                .injections
-                .iter()
-                .map(|(fault, first)| (*fault, first.at))
-                .collect_vec(),
+            fault_injections: injections.map(|(fault, first)| (*fault, first.at)).collect_vec(),
         }
     }
 }

@@ -130,26 +130,29 @@ struct ObjectNameHashes {
 }
 
 /// Resolves object IDs to stable names for the run's digest (the hash of its trace events).
-struct DigestNameResolver<'a>(&'a World, &'a ObjectNameHashes);
+struct DigestNameResolver<'a> {
+    world: &'a World,
+    hashes: &'a ObjectNameHashes,
+}
 
 impl StableNames for DigestNameResolver<'_> {
     fn pod(&self, pod: PodId) -> Name {
-        self.0.store().pods().name(pod)
+        self.world.store().pods().name(pod)
     }
     fn node(&self, node: NodeId) -> Name {
-        self.0.cloud().name(node)
+        self.world.cloud().name(node)
     }
     fn app(&self, app: AppId) -> Name {
-        self.1.apps[app]
+        self.hashes.apps[app]
     }
     fn group(&self, group: GroupId) -> Name {
-        self.1.groups[group]
+        self.hashes.groups[group]
     }
     fn pool(&self, pool: PoolId) -> Name {
-        self.1.pools[pool]
+        self.hashes.pools[pool]
     }
     fn probe(&self, probe: ProbeId) -> Name {
-        self.1.probes[probe]
+        self.hashes.probes[probe]
     }
 }
 
@@ -295,9 +298,7 @@ impl Simulation {
             if self.actors.has_background_work_pending() { MAX_BACKGROUND_CONTROLLER_CYCLE } else { Span::ZERO };
         let given_up =
             self.statistics.last_progress.max(self.faults.last_injection_or_repair_at()) + self.stall_timeout + others;
-        let waits = !self.actors.tool_or_rollout_has_wakeup()
-            && !self.faults.has_pending_inject_or_repair()
-            && self.actors.has_upgrade_tool();
+        let waits = !self.actors.tool_or_rollout_has_wakeup() && !self.faults.has_pending_inject_or_repair();
         (waits && next_event_time > given_up)
             .then(|| (now.max(given_up), UpgradeEnding::Stalled(self.actors.describe_upgrade_blocker(&self.world))))
     }
@@ -375,7 +376,7 @@ impl Simulation {
         let is_recorded = self.recorder.is_some() && !record::is_routine_kube_proxy_sync(&facts, &self.world);
         for fact in &facts {
             let heard = ObservedEvent { at: now, event, fact: *fact };
-            self.digest.hear(&heard, &DigestNameResolver(&self.world, &self.name_hashes));
+            self.digest.hear(&heard, &DigestNameResolver { world: &self.world, hashes: &self.name_hashes });
             self.invariants.hear(&heard, self.world.store()).map_err(|broken| self.self_check_error(broken))?;
             self.statistics.hear(&heard, self.world.store(), &self.pdb_requirements);
             if let Some(harms) = &mut self.impact_tracker {

@@ -14,6 +14,7 @@ use crate::prove::findings::Problem;
 use crate::prove::proof::flaws;
 use crate::prove::report::Proof;
 use crate::prove::runs::batch::SearchFailure;
+use crate::scenario::Scenario;
 use crate::sim::outcome::Verdict;
 
 /// The most full fault searches to run after the first. Each can reveal avoidable harm that earlier problems hid.
@@ -41,7 +42,7 @@ pub(super) struct FaultToleranceFixResult {
     problems: Vec<Problem>,
 }
 
-impl FixSearch<'_, '_, '_, '_> {
+impl FixSearch<'_, '_> {
     /// Adds the changes that remove the flaws (avoidable harm from faults) of `state`, which must already pass without
     /// faults.
     pub(super) fn fix_avoidable_fault_harm(
@@ -51,8 +52,7 @@ impl FixSearch<'_, '_, '_, '_> {
         let ask = ProveOptions { statics: false, ..ProveOptions::default() };
         let mut proof = self.prove_with_one_fault(state, &ask)?;
         let flaws_before = StoredRisk::from_risks(&proof.risks.flaws);
-        let mut problems =
-            flaws::diagnose_fault_harms(&state.scenario, &ask, &proof, self.trial_runner.runner.stop_flag())?;
+        let mut problems = flaws::diagnose_fault_harms(&state.scenario, &ask, &proof, self.runner.stop_flag())?;
         for _ in 0..MAX_FOLLOW_UP_FAULT_SEARCHES {
             if problems.is_empty() || self.is_out_of_time() {
                 break;
@@ -71,8 +71,7 @@ impl FixSearch<'_, '_, '_, '_> {
             }
             *state = improved;
             proof = self.prove_with_one_fault(state, &ask)?;
-            problems =
-                flaws::diagnose_fault_harms(&state.scenario, &ask, &proof, self.trial_runner.runner.stop_flag())?;
+            problems = flaws::diagnose_fault_harms(&state.scenario, &ask, &proof, self.runner.stop_flag())?;
         }
         self.fault_kinds.clear();
         let results = SingleFaultResults {
@@ -90,28 +89,25 @@ impl FixSearch<'_, '_, '_, '_> {
         state: &TestedScenarioChanges,
         request: &ProveOptions,
     ) -> Result<Proof, SearchFailure> {
-        self.trial_runner.runner.report_progress("proving with one fault", 0, 0);
-        flaws::run_nested_fault_search(&state.scenario, request, self.trial_runner.runner.work_for_nested_search())
+        self.runner.report_progress("proving with one fault", 0, 0);
+        flaws::run_nested_fault_search(&state.scenario, request, self.runner.work_for_nested_search())
     }
 
     /// Injects the fault kinds that fixes must tolerate into `plan`, and returns the problems that they cause.
-    pub(super) fn problems_under_faults(
-        &self,
-        plan: &crate::scenario::Scenario,
-    ) -> Result<Vec<Problem>, SearchFailure> {
+    pub(super) fn problems_under_faults(&self, plan: &Scenario) -> Result<Vec<Problem>, SearchFailure> {
         if self.fault_kinds.is_empty() {
             return Ok(Vec::new());
         }
         let ask = flaws::quick_proof_options(self.fault_kinds.clone());
-        let proof = flaws::run_nested_fault_search(plan, &ask, self.trial_runner.runner.work_for_nested_search())?;
-        flaws::diagnose_fault_harms(plan, &ask, &proof, self.trial_runner.runner.stop_flag())
+        let proof = flaws::run_nested_fault_search(plan, &ask, self.runner.work_for_nested_search())?;
+        flaws::diagnose_fault_harms(plan, &ask, &proof, self.runner.stop_flag())
     }
 
     /// Adds the results of the search with one injected fault to advice that already passes without faults.
     pub(super) fn add_single_fault_proof_results(
         &self,
         advice: &mut Advice,
-        original_scenario: &crate::scenario::Scenario,
+        original_scenario: &Scenario,
         state: &TestedScenarioChanges,
         hardened: FaultToleranceFixResult,
     ) {

@@ -21,15 +21,15 @@ pub use result::{
 
 use super::findings::ProblemSubject;
 use super::options::ENUMERATED_SEED;
-use super::remedies::{Cause, SettingChange};
+use super::remedies::Cause;
 use super::review::{self, AssumptionReview, ProgressAndCancellation};
 use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_enumerated_run_failure};
 use crate::base::Collect;
 use crate::scenario::assumed::AssumptionTopic;
 use crate::scenario::{self, ObjectName, Scenario, Severity};
 use crate::sim;
-use search::{FixSearch, ScenarioFixStep, TestedScenarioChanges};
-use trials::{CandidateFixRunner, MultiSeedResults, none_if_cluster_never_healthy};
+use search::{FixSearch, TestedScenarioChanges};
+use trials::{CandidateFixRunner, ResultsByStartUp, ScenarioSeeds, effective_changes, none_if_cluster_never_healthy};
 
 // The names of earlier releases.
 pub use self::{AdviseOptions as Question, quick_advice as next};
@@ -81,13 +81,12 @@ pub fn advise(plan: &Scenario, asked: &AdviseOptions, work: &mut ExecOptions<'_>
     runner.report_progress("testing the unchanged scenario", 0, 0);
     let review = catch_enumerated_run_failure(|| AssumptionReview::new(plan, ENUMERATED_SEED, stop))?;
     let basis = review.scenario_to_simulate(plan);
-    let mut search = FixSearch::new(&basis, CandidateFixRunner::new(&basis, &runner), &asked.keep, ENUMERATED_SEED);
+    let mut search = FixSearch::new(&basis, &runner, &asked.keep, ENUMERATED_SEED);
     let mut unchanged = search.simulate_original_scenario()?;
     let cost = search.trial_runner.weighted_events_per_run();
     search.fixes_similar_workloads = cost > SHORT_RUN;
-    search.seeds =
-        (1..=(MAX_INITIAL_ADVICE_SEEDS * SHORT_RUN / cost).min(MAX_INITIAL_ADVICE_SEEDS).min(asked.seeds).max(1))
-            .collect_vec();
+    let initial_seeds = (MAX_INITIAL_ADVICE_SEEDS * SHORT_RUN / cost).min(MAX_INITIAL_ADVICE_SEEDS).min(asked.seeds);
+    search.seeds = (1..=initial_seeds.max(1)).collect_vec();
     if search.seeds.len() > 1 {
         unchanged = search.simulate_original_scenario()?;
     }
@@ -109,8 +108,7 @@ pub fn advise(plan: &Scenario, asked: &AdviseOptions, work: &mut ExecOptions<'_>
         search.measure_without_each_change(&state, &mut advice.changes)?;
     }
     advice.application_changes = search.workloads_needing_code_changes(&state)?;
-    let changed =
-        CandidateFixRunner::new(plan, &runner).scenario_with_changes(&search::effective_changes(&state.steps));
+    let changed = CandidateFixRunner::new(plan, &runner).scenario_with_steps(&state.steps);
     let advised = review.scenario_to_simulate(changed.as_ref().unwrap_or(plan));
     let monitor = ProgressAndCancellation::new(stop, runner.work_for_nested_search().progress);
     advice.caveats = catch_enumerated_run_failure(|| review.caveats(&advised, advice.verdict, monitor))?;
@@ -127,7 +125,7 @@ pub fn advise(plan: &Scenario, asked: &AdviseOptions, work: &mut ExecOptions<'_>
 /// As [`advise`].
 pub fn quick_advice(plan: &Scenario, seed: u64, work: &mut ExecOptions<'_>) -> Result<Option<Advice>, SearchFailure> {
     let runner = BatchRunner::new(work)?;
-    let mut search = FixSearch::new(plan, CandidateFixRunner::new(plan, &runner), &[], seed);
+    let mut search = FixSearch::new(plan, &runner, &[], seed);
     let mut unchanged = search.simulate_original_scenario()?;
     if unchanged.normal_start.failing_seeds.is_empty() {
         return Ok(None);
@@ -136,19 +134,14 @@ pub fn quick_advice(plan: &Scenario, seed: u64, work: &mut ExecOptions<'_>) -> R
     search.build_advice(plan, &unchanged, &state, confirmed).map(Some)
 }
 
-struct FixConfirmationResults {
-    normal_start: MultiSeedResults,
-    slow_start: MultiSeedResults,
-}
-
-impl FixSearch<'_, '_, '_, '_> {
+impl FixSearch<'_, '_> {
     /// Finds scenario changes that make the upgrade pass, and confirms them on `all_seeds`. A seed that shows a new
     /// problem joins the search, and the original scenario (`unchanged`) is then simulated on it too.
     fn find_and_confirm_changes(
         &mut self,
         unchanged: &mut TestedScenarioChanges,
         all_seeds: &[u64],
-    ) -> Result<(TestedScenarioChanges, FixConfirmationResults), SearchFailure> {
+    ) -> Result<(TestedScenarioChanges, ResultsByStartUp), SearchFailure> {
         let (mut state, mut resumptions) = (unchanged.clone(), 0);
         loop {
             state = self.apply_fixes_until_none_left(state)?;
@@ -189,12 +182,8 @@ impl FixSearch<'_, '_, '_, '_> {
         if is_no_worse(&state) {
             return Ok(state);
         }
-        self.add_fix_steps_that_pass(
-            unchanged.clone(),
-            &state.steps,
-            &is_no_worse,
-            "the usual fix would violate another objective",
-        )
+        let reason = "the usual fix would violate another objective";
+        self.add_fix_steps_that_pass(unchanged.clone(), &state.steps, &is_no_worse, reason)
     }
 
     /// Tests the fixes on seeds not used to find them. If `stop_at_new_problem`, stops at and returns the first seeds
@@ -204,36 +193,27 @@ impl FixSearch<'_, '_, '_, '_> {
         state: &TestedScenarioChanges,
         all_seeds: &[u64],
         stop_at_new_problem: bool,
-    ) -> Result<(FixConfirmationResults, Vec<u64>), SearchFailure> {
+    ) -> Result<(ResultsByStartUp, Vec<u64>), SearchFailure> {
         let mut confirmed =
-            FixConfirmationResults { normal_start: state.normal_start.clone(), slow_start: state.slow_start.clone() };
+            ResultsByStartUp { normal_start: state.normal_start.clone(), slow_start: state.slow_start.clone() };
         let rest = all_seeds.iter().copied().filter(|seed| !self.seeds.contains(seed)).collect_vec();
         let slow_runs = if state.slow_start_plan.is_some() { rest.len() / SLOW_START_SEED_STRIDE } else { 0 };
-        self.trial_runner.runner.report_progress("confirming on more seeds", 0, (rest.len() + slow_runs) as u64);
+        self.runner.report_progress("confirming on more seeds", 0, (rest.len() + slow_runs) as u64);
         for seeds in rest.chunks(SEEDS_PER_CONFIRM_BATCH).take_while(|_| !self.is_out_of_time()) {
-            let slow_seeds =
-                &seeds[..state.slow_start_plan.as_ref().map_or(0, |_| seeds.len() / SLOW_START_SEED_STRIDE)];
-            let slow_plan = state.slow_start_plan.as_ref().unwrap_or(&state.scenario);
-            let [usual, slow] = self.trial_runner.run_scenarios_until(
-                [(&state.scenario, seeds), (slow_plan, slow_seeds)],
-                self.trial_runner.runner.timeout_callback(),
+            let slow_seeds = &seeds[..seeds.len() / SLOW_START_SEED_STRIDE];
+            let results = self.trial_runner.run_both_start_ups(
+                ScenarioSeeds { scenario: &state.scenario, seeds },
+                state.slow_start_plan.as_ref().map(|scenario| ScenarioSeeds { scenario, seeds: slow_seeds }),
+                self.runner.timeout_callback(),
             )?;
-            let is_new = |subject: &ProblemSubject| {
-                let is_blocker = subject.workload().is_some_and(|app| state.unfixed_drain_blockers.contains_key(&app));
-                !is_blocker && !state.problems.contains_key(subject)
-            };
-            let usual_seeds = usual.failing_seeds.iter().filter(|(_, subjects)| subjects.iter().any(is_new));
-            let slow_seeds = slow
-                .failing_seeds
-                .iter()
-                .filter(|(_, all_seeds)| all_seeds.iter().any(|it| it.workload().is_some() && is_new(it)));
-            let new = usual_seeds
-                .chain(slow_seeds)
-                .map(|(seed, _)| *seed)
-                .take(MAX_SEEDS_ADDED_PER_FIX_SEARCH_RETRY)
-                .collect_set();
-            confirmed.normal_start.add(usual);
-            confirmed.slow_start.add(slow);
+            let is_new =
+                |subject: &ProblemSubject| !state.is_unfixed_blocker(subject) && !state.problems.contains_key(subject);
+            let is_new_in_workload = |subject: &ProblemSubject| subject.workload().is_some() && is_new(subject);
+            let normal = results.normal_start.failing_seeds.iter().filter(|(_, subjects)| subjects.iter().any(is_new));
+            let slow = results.slow_start.failing_seeds.iter().filter(|(_, it)| it.iter().any(is_new_in_workload));
+            let new =
+                normal.chain(slow).map(|(seed, _)| *seed).take(MAX_SEEDS_ADDED_PER_FIX_SEARCH_RETRY).collect_set();
+            confirmed.add_seeds(results);
             if stop_at_new_problem && !new.is_empty() && !self.is_out_of_time() {
                 return Ok((confirmed, new.into_iter().collect_vec()));
             }
@@ -248,18 +228,17 @@ impl FixSearch<'_, '_, '_, '_> {
         state: &TestedScenarioChanges,
         needed: &mut [AdvisedChange],
     ) -> Result<(), SearchFailure> {
-        let changes = search::effective_changes(&state.steps);
+        let changes = effective_changes(&state.steps);
         let mut without: BTreeMap<String, SeedResults> = BTreeMap::new();
         let keys = changes.iter().map(|change| change.setting.key).collect_set();
         for key in keys.into_iter().take_while(|_| !self.is_out_of_time()) {
-            let mut steps: Vec<ScenarioFixStep> = state.steps.clone();
+            let mut steps = state.steps.clone();
             steps.iter_mut().for_each(|step| step.changes.retain(|change| change.setting.key != key));
             let Some(tried) = self.evaluate_candidate(steps, &state.unfixed_drain_blockers)? else { continue };
             for step in &state.steps {
+                let results = result::fix_results_for_problem(&step.subject, &tried);
                 let of_key = step.changes.iter().filter(|change| change.setting.key == key);
-                without.extend(of_key.map(|change: &SettingChange| {
-                    (change.path(), result::fix_results_for_problem(&step.subject, &tried))
-                }));
+                without.extend(of_key.map(|change| (change.path(), results)));
             }
         }
         for change in needed {
@@ -271,26 +250,17 @@ impl FixSearch<'_, '_, '_, '_> {
     /// The workloads that would still drop requests with worse assumptions about SIGTERM handling and keep-alive
     /// clients. Only their own code can prevent that.
     fn workloads_needing_code_changes(&self, state: &TestedScenarioChanges) -> Result<Vec<ObjectName>, SearchFailure> {
-        let changed = self
-            .trial_runner
-            .scenario_with_changes(&search::effective_changes(&state.steps))
-            .filter(|_| !self.is_out_of_time());
-        let Some(worse) = changed.and_then(|plan| {
-            review::with_worse_assumptions(&plan, &[AssumptionTopic::Sigterm, AssumptionTopic::KeepAlive])
-        }) else {
+        let changed = self.trial_runner.scenario_with_steps(&state.steps).filter(|_| !self.is_out_of_time());
+        let topics = [AssumptionTopic::Sigterm, AssumptionTopic::KeepAlive];
+        let Some(worse) = changed.and_then(|changed| review::with_worse_assumptions(&changed, &topics)) else {
             return Ok(Vec::new());
         };
         let worse = worse.without_eviction_blockers(&state.unfixed_drain_blockers.keys().copied().collect_set());
-        let [tried] =
-            none_if_cluster_never_healthy(self.trial_runner.run_scenarios_on_seeds([(&worse, &self.seeds[..])]))?
-                .unwrap_or_default();
+        let tried =
+            none_if_cluster_never_healthy(self.trial_runner.run_seeds(&worse, &self.seeds))?.unwrap_or_default();
         let is_cut = |cause: &Cause| matches!(cause, Cause::CutConnections | Cause::IgnoresSigterm);
-        let cut = tried
-            .problems
-            .values()
-            .filter(|it| it.causes.iter().any(is_cut) && !state.problems.contains_key(&it.subject));
-        Ok(cut
-            .filter_map(|problem| Some(worse.workload_object_name(problem.subject.workload()?).clone()))
-            .collect_vec())
+        let new = tried.problems.values().filter(|problem| !state.problems.contains_key(&problem.subject));
+        let apps = new.filter(|problem| problem.causes.iter().any(is_cut)).filter_map(|it| it.subject.workload());
+        Ok(apps.map(|app| worse.workload_object_name(app).clone()).collect_vec())
     }
 }

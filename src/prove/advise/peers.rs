@@ -75,16 +75,7 @@ mod tests {
         let plan = scenario::parse("peers", &text, &[], None).unwrap_or_else(|refused| panic!("{refused:#}"));
         let harmed = plan.spec.apps.ids().find(|app| plan.spec.apps[*app].name == "harmed").unwrap();
         let peers = |severity| {
-            let (subject, evidence) = (ProblemSubject::Workload(harmed), ObservedWorkloadProblems::default());
-            let problem = Problem {
-                subject,
-                severity,
-                causes: vec![Cause::NoPdb],
-                accepted: false,
-                evidence,
-                cluster_violation: None,
-                runbook: None,
-            };
+            let problem = Problem::new(ProblemSubject::Workload(harmed), severity, vec![Cause::NoPdb]);
             let all =
                 problems_inferred_from_peers(&ScenarioIndex::new(&plan), &[(problem.subject.clone(), problem)].into());
             let name =

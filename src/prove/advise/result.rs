@@ -4,18 +4,17 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::FixConfirmationResults;
-use super::search::{self, FixSearch, TestedScenarioChanges};
-use super::trials::MultiSeedResults;
+use super::search::{FixSearch, TestedScenarioChanges};
+use super::trials::{MultiSeedResults, ResultsByStartUp, effective_changes};
 use crate::base::{Collect, DynSort};
 use crate::prove::findings::{self, Problem, ProblemSubject};
 use crate::prove::remedies::{self, ScenarioIndex, SettingChange};
 use crate::prove::runs::batch::SearchFailure;
 use crate::scenario::{ObjectName, Scenario};
-use crate::sim::MODEL_VERSION;
 use crate::sim::caveats::Caveats;
 use crate::sim::findings::Finding;
 use crate::sim::outcome::{LIMIT, ScenarioId, Verdict};
+use crate::sim::{MODEL_VERSION, Outcome};
 
 /// The results of a scenario on the seeds that were simulated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
@@ -32,6 +31,28 @@ pub struct SeedResults {
     pub seconds: f64,
     /// The most node-hours above the cluster's normal size on any seed.
     pub extra_node_hours: f64,
+}
+
+impl SeedResults {
+    pub(in crate::prove) fn from_run(outcome: &Outcome) -> SeedResults {
+        SeedResults {
+            seeds: 1,
+            failing: u64::from(outcome.verdict != Verdict::Holds),
+            lost: outcome.requests.lost,
+            exposed_s: outcome.requests.exposed_s,
+            seconds: outcome.upgrade.seconds,
+            extra_node_hours: outcome.cost.extra_node_hours,
+        }
+    }
+
+    pub(in crate::prove) fn add_seeds(&mut self, more: SeedResults) {
+        self.seeds += more.seeds;
+        self.failing += more.failing;
+        self.lost += more.lost;
+        self.exposed_s = self.exposed_s.max(more.exposed_s);
+        self.seconds = self.seconds.max(more.seconds);
+        self.extra_node_hours = self.extra_node_hours.max(more.extra_node_hours);
+    }
 }
 
 /// An advised change to one scenario key.
@@ -82,13 +103,9 @@ pub struct RemainingProblem {
 
 impl RemainingProblem {
     pub(in crate::prove) fn from_finding(finding: &Finding) -> RemainingProblem {
-        RemainingProblem {
-            of: finding
-                .workload
-                .clone()
-                .unwrap_or_else(|| finding.id.rsplit(':').next().unwrap_or_default().to_owned()),
-            why: format!("{}. {} Fix: {}", finding.problem, finding.description(), finding.fix),
-        }
+        let invariant = || finding.id.rsplit(':').next().unwrap_or_default().to_owned();
+        let why = format!("{}. {} Fix: {}", finding.problem, finding.description(), finding.fix);
+        RemainingProblem { of: finding.workload.clone().unwrap_or_else(invariant), why }
     }
 }
 
@@ -176,14 +193,12 @@ fn advised_change(change: &SettingChange) -> AdvisedChange {
     }
 }
 
-fn finding_with_location(index: &ScenarioIndex<'_>, original_scenario: &Scenario, problem: &Problem) -> Finding {
-    let found = findings::describe_problem(index, problem, None);
-    let location =
-        found.location.clone().or_else(|| original_scenario.workload_source_location(problem.subject.workload()?));
-    Finding { location, at_s: None, chain: Vec::new(), ..found }
+/// A problem's finding without its time and causal chain, which differ from seed to seed.
+fn finding_for_all_seeds(index: &ScenarioIndex<'_>, original_scenario: &Scenario, problem: &Problem) -> Finding {
+    Finding { at_s: None, chain: Vec::new(), ..findings::describe_problem(index, original_scenario, problem, None) }
 }
 
-impl FixSearch<'_, '_, '_, '_> {
+impl FixSearch<'_, '_> {
     /// Builds the advice, except for the parts that need further simulations. `original_scenario` supplies the
     /// workloads' source locations.
     pub(super) fn build_advice(
@@ -191,17 +206,12 @@ impl FixSearch<'_, '_, '_, '_> {
         original_scenario: &Scenario,
         unchanged: &TestedScenarioChanges,
         state: &TestedScenarioChanges,
-        confirmed: FixConfirmationResults,
+        confirmed: ResultsByStartUp,
     ) -> Result<Advice, SearchFailure> {
         let plan = self.index.plan;
-        let after = match self
-            .trial_runner
-            .scenario_with_changes(&search::effective_changes(&state.steps))
-            .filter(|_| !state.unfixed_drain_blockers.is_empty())
-        {
-            Some(still_blocked) => {
-                self.trial_runner.run_scenarios_on_seeds([(&still_blocked, &self.seeds[..])])?[0].totals
-            }
+        let changed = self.trial_runner.scenario_with_steps(&state.steps);
+        let after = match changed.filter(|_| !state.unfixed_drain_blockers.is_empty()) {
+            Some(still_blocked) => self.trial_runner.run_seeds(&still_blocked, &self.seeds)?.totals,
             None => confirmed.normal_start.totals,
         };
         let findings = self.remaining_findings(original_scenario, state, &confirmed.normal_start);
@@ -248,7 +258,7 @@ impl FixSearch<'_, '_, '_, '_> {
         state: &TestedScenarioChanges,
     ) -> (Vec<Fix>, Vec<AdvisedChange>) {
         let mut changes =
-            search::effective_changes(&state.steps).into_iter().map(|change| (change.path(), change)).collect_map();
+            effective_changes(&state.steps).into_iter().map(|change| (change.path(), change)).collect_map();
         let mut paths: BTreeMap<&ProblemSubject, Vec<String>> = BTreeMap::new();
         for step in &state.steps {
             let known = paths.entry(&step.subject).or_default();
@@ -258,7 +268,7 @@ impl FixSearch<'_, '_, '_, '_> {
         let fix = |(subject, paths): (&ProblemSubject, Vec<String>)| {
             let usual = unchanged.normal_start.problems.get(subject);
             let finding =
-                finding_with_location(&self.index, original_scenario, usual.or(self.original_problems.get(subject))?);
+                finding_for_all_seeds(&self.index, original_scenario, usual.or(self.original_problems.get(subject))?);
             let fix = remedies::summarize_changes(paths.iter().filter_map(|path| changes.get(path).copied()));
             let example = self.similar_workloads.get(subject).copied().filter(|_| usual.is_none());
             let observed = example.map_or_else(|| subject.clone(), ProblemSubject::Workload);
@@ -284,25 +294,24 @@ impl FixSearch<'_, '_, '_, '_> {
         confirmed: &MultiSeedResults,
     ) -> Vec<Finding> {
         let index = ScenarioIndex::new(&state.scenario);
-        let is_blocker = |problem: &&Problem| {
-            problem.subject.workload().is_some_and(|it| state.unfixed_drain_blockers.contains_key(&it))
-        };
+
         let blockers = state.unfixed_drain_blockers.values().map(|problem| (&self.index, problem));
-        let others = confirmed.problems.values().filter(|it| !is_blocker(it)).map(|problem| (&index, problem));
+        let others = confirmed
+            .problems
+            .values()
+            .filter(|it| !state.is_unfixed_blocker(&it.subject))
+            .map(|problem| (&index, problem));
         let describe = |(index, problem): (&ScenarioIndex<'_>, &Problem)| {
             let remedy = index.remedy_for_causes(problem.subject.workload(), &problem.causes);
-            let is_kept = remedy
-                .best_practices
-                .iter()
-                .chain(remedy.alternatives.iter().flatten())
-                .any(|it| self.changes_protected_key(it));
+            let mut changes = remedy.best_practices.iter().chain(remedy.alternatives.iter().flatten());
+            let is_kept = changes.any(|change| self.changes_protected_key(change));
             let fix = match self.withdrawal_reasons.get(&problem.subject) {
                 Some(why) => format!("no safe change, because {why}"),
                 None if is_kept => format!("{}, which --keep rules out", remedy.summary()),
                 None if self.is_out_of_time() => remedy.summary(),
                 None => problem.runbook.as_ref().and_then(|blame| blame.fix.clone()).unwrap_or(remedy.manual_steps),
             };
-            Finding { fix, ..finding_with_location(index, original_scenario, problem) }
+            Finding { fix, ..finding_for_all_seeds(index, original_scenario, problem) }
         };
         let mut findings = blockers.chain(others).map(describe).collect_vec();
         findings.dyn_sort_by_key(findings::finding_sort_key);

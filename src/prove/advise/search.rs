@@ -8,11 +8,15 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::peers::{self, ProblemInferredFromPeer};
-use super::trials::{CandidateFixRunner, MultiSeedResults, none_if_cluster_never_healthy, with_slow_start};
+use super::trials::ResultsByStartUp;
+use super::trials::{
+    CandidateFixRunner, MultiSeedResults, ScenarioFixStep, ScenarioSeeds, effective_changes,
+    none_if_cluster_never_healthy, with_slow_start,
+};
 use crate::base::{Collect, Span};
 use crate::prove::findings::{Problem, ProblemSubject};
 use crate::prove::remedies::{Remedy, ScenarioIndex, SettingChange, change};
-use crate::prove::runs::batch::SearchFailure;
+use crate::prove::runs::batch::{BatchRunner, SearchFailure};
 use crate::scenario::{Scenario, Severity};
 use crate::world::ids::AppId;
 
@@ -23,15 +27,6 @@ const MAX_TRIED_VALUES_PER_KEY: usize = 3;
 /// A change helps only if omitting it raises the time at risk of dropping requests by more than 50% plus this margin.
 /// An estimate of the noise between two runs that differ in unrelated settings.
 const REQUEST_RISK_TIME_NOISE_MARGIN: Span = Span::millis(100);
-
-/// Advised scenario changes that are applied and withdrawn together.
-#[derive(Clone, Debug)]
-pub(super) struct ScenarioFixStep {
-    pub(super) changes: Vec<SettingChange>,
-    /// Whether the changes are standard practice, and so are kept even if the simulated seeds do not need them.
-    is_standard_practice: bool,
-    pub(super) subject: ProblemSubject,
-}
 
 /// A set of changes with its results on the search's seeds.
 #[derive(Clone, Debug)]
@@ -49,13 +44,10 @@ pub(super) struct TestedScenarioChanges {
     pub(super) problems: BTreeMap<ProblemSubject, Problem>,
 }
 
-/// The changes in effect. A later step overrides an earlier one's value for the same key.
-pub(super) fn effective_changes(steps: &[ScenarioFixStep]) -> Vec<&SettingChange> {
-    let mut seen = BTreeSet::new();
-    let latest_first = steps.iter().flat_map(|step| &step.changes).rev();
-    let mut changes = latest_first.filter(|change| seen.insert(change.path())).collect_vec();
-    changes.reverse();
-    changes
+impl TestedScenarioChanges {
+    pub(super) fn is_unfixed_blocker(&self, subject: &ProblemSubject) -> bool {
+        subject.workload().is_some_and(|app| self.unfixed_drain_blockers.contains_key(&app))
+    }
 }
 
 fn is_upgrade_blocker_or_lasting_outage(problem: &Problem) -> bool {
@@ -81,21 +73,15 @@ struct CandidateFixCacheKey {
     drain_blockers: Vec<AppId>,
 }
 
-/// The cached results of a candidate fix on the seeds simulated so far.
-#[derive(Clone, Default)]
-struct CandidateFixResults {
-    normal_start: MultiSeedResults,
-    slow_start: MultiSeedResults,
-}
-
-pub(super) struct FixSearch<'p, 'c, 'a, 'w> {
-    pub(super) trial_runner: CandidateFixRunner<'p, 'c, 'a, 'w>,
+pub(super) struct FixSearch<'p, 'w> {
+    pub(super) runner: &'p BatchRunner<'p, 'w>,
+    pub(super) trial_runner: CandidateFixRunner<'p, 'w>,
     pub(super) index: ScenarioIndex<'p>,
     /// The scenario keys that must not change (`--keep`).
     protected_keys: &'p [String],
     /// The seeds on which candidate fixes are compared. Seeds are only ever appended.
     pub(super) seeds: Vec<u64>,
-    cached_results: RefCell<BTreeMap<CandidateFixCacheKey, CandidateFixResults>>,
+    cached_results: RefCell<BTreeMap<CandidateFixCacheKey, ResultsByStartUp>>,
     /// Whether a standard fix is also applied to the workloads that are configured alike.
     pub(super) fixes_similar_workloads: bool,
     /// Maps each workload that was fixed only as a precaution to the similar workload that showed the problem.
@@ -109,15 +95,16 @@ pub(super) struct FixSearch<'p, 'c, 'a, 'w> {
     pub(super) fault_kinds: Vec<&'static crate::fault::FaultEntry>,
 }
 
-impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
+impl<'p, 'w> FixSearch<'p, 'w> {
     pub(super) fn new(
         plan: &'p Scenario,
-        trials: CandidateFixRunner<'p, 'c, 'a, 'w>,
+        runner: &'p BatchRunner<'p, 'w>,
         protected_keys: &'p [String],
         seed: u64,
     ) -> Self {
         FixSearch {
-            trial_runner: trials,
+            runner,
+            trial_runner: CandidateFixRunner::new(plan, runner),
             index: ScenarioIndex::new(plan),
             protected_keys,
             seeds: vec![seed],
@@ -132,7 +119,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
     }
 
     pub(super) fn is_out_of_time(&self) -> bool {
-        self.trial_runner.runner.timeout_callback()()
+        self.runner.timeout_callback()()
     }
 
     /// Simulates the unchanged scenario. Unlike for a candidate fix, a failure to run is an error.
@@ -146,12 +133,9 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         steps: Vec<ScenarioFixStep>,
         blockers: &BTreeMap<AppId, Problem>,
     ) -> Result<Option<TestedScenarioChanges>, SearchFailure> {
-        let Some(plan) = self.trial_runner.scenario_with_changes(&effective_changes(&steps)) else { return Ok(None) };
-        let plan = if blockers.is_empty() {
-            plan
-        } else {
-            plan.without_eviction_blockers(&blockers.keys().copied().collect_set())
-        };
+        let Some(plan) = self.trial_runner.scenario_with_steps(&steps) else { return Ok(None) };
+        let blocking_apps = blockers.keys().copied().collect_set();
+        let plan = if blockers.is_empty() { plan } else { plan.without_eviction_blockers(&blocking_apps) };
         none_if_cluster_never_healthy(self.simulate_candidate(plan, steps, blockers.clone()))
     }
 
@@ -173,7 +157,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
             changed_workloads: changed,
             drain_blockers: blockers.keys().copied().collect_vec(),
         };
-        let CandidateFixResults { normal_start: usual, slow_start: slow } =
+        let ResultsByStartUp { normal_start: usual, slow_start: slow } =
             self.simulate_missing_seeds(candidate, &plan, slow_plan.as_ref())?;
         let mut both = usual.clone();
         both.add_problems(slow.problems.values().filter(|problem| problem.subject.workload().is_some()).cloned());
@@ -196,15 +180,15 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         candidate: CandidateFixCacheKey,
         plan: &Scenario,
         slow_start_plan: Option<&Scenario>,
-    ) -> Result<CandidateFixResults, SearchFailure> {
+    ) -> Result<ResultsByStartUp, SearchFailure> {
         let mut known = self.cached_results.borrow().get(&candidate).cloned().unwrap_or_default();
         let seeds = &self.seeds[known.normal_start.totals.seeds as usize..];
-        let [usual, slow_start_plan] = self.trial_runner.run_scenarios_on_seeds([
-            (plan, seeds),
-            slow_start_plan.map_or((plan, &[]), |slow_start_plan| (slow_start_plan, seeds)),
-        ])?;
-        known.normal_start.add(usual);
-        known.slow_start.add(slow_start_plan);
+        let slow_start = slow_start_plan.map(|scenario| ScenarioSeeds { scenario, seeds });
+        known.add_seeds(self.trial_runner.run_both_start_ups(
+            ScenarioSeeds { scenario: plan, seeds },
+            slow_start,
+            &|| false,
+        )?);
         self.cached_results.borrow_mut().insert(candidate, known.clone());
         Ok(known)
     }
@@ -220,7 +204,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
             if self.is_out_of_time() {
                 break;
             }
-            self.trial_runner.runner.report_progress("testing fixes, round", round as u64, 0);
+            self.runner.report_progress("testing fixes, round", round as u64, 0);
             let Some(next) = self.apply_next_untried_fixes(&state)? else { break };
             state = next;
             if !state.problems.values().any(|problem| self.is_new_permanent_problem(problem)) {
@@ -284,10 +268,8 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
             return Ok(Some(next));
         }
         // The candidate fix could not be simulated. Usually its added replicas do not fit, so retry with more nodes.
-        let nodes = self
-            .trial_runner
-            .scenario_with_changes(&effective_changes(&all()))
-            .and_then(|plan| ScenarioIndex::new(&plan).grow_node_pool_change(None));
+        let changed = self.trial_runner.scenario_with_steps(&all());
+        let nodes = changed.and_then(|changed| ScenarioIndex::new(&changed).grow_node_pool_change(None));
         if let Some((nodes, step)) = nodes.filter(|nodes| !self.changes_protected_key(nodes)).zip(added.first()) {
             let nodes =
                 ScenarioFixStep { changes: vec![nodes], is_standard_practice: false, subject: step.subject.clone() };
@@ -313,8 +295,11 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
             let subject = problem.subject.clone();
             let step =
                 self.next_untried_fix_step(&subject, index.remedy_for_causes(subject.workload(), &problem.causes));
-            let is_blocker = subject.workload().is_some_and(|app| state.unfixed_drain_blockers.contains_key(&app));
-            let Some(step) = step.filter(|step| step.is_standard_practice && !is_blocker) else { continue };
+
+            let Some(step) = step.filter(|step| step.is_standard_practice && !state.is_unfixed_blocker(&subject))
+            else {
+                continue;
+            };
             steps.push(step);
             if let Entry::Vacant(original) = self.original_problems.entry(subject.clone()) {
                 original.insert(problem);
@@ -374,17 +359,13 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
     ) -> Result<TestedScenarioChanges, SearchFailure> {
         let mut parts = vec![steps];
         while let Some(part) = parts.pop().filter(|_| !self.is_out_of_time()) {
-            match (
-                self.evaluate_candidate([&state.steps, part].concat(), &state.unfixed_drain_blockers)?
-                    .filter(is_acceptable),
-                part,
-            ) {
+            let candidate = self.evaluate_candidate([&state.steps, part].concat(), &state.unfixed_drain_blockers)?;
+            match (candidate.filter(is_acceptable), part) {
                 (Some(next), _) => state = next,
-                (None, []) => {}
                 (None, [step]) if step.is_standard_practice => {
                     drop(self.withdrawal_reasons.insert(step.subject.clone(), rejection_reason.to_owned()))
                 }
-                (None, [_]) => {}
+                (None, [] | [_]) => {}
                 (None, _) => parts.extend([&part[part.len() / 2..], &part[..part.len() / 2]]),
             }
         }
@@ -406,7 +387,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
             if self.is_out_of_time() {
                 break;
             }
-            self.trial_runner.runner.report_progress("removing changes that do not help", 0, 0);
+            self.runner.report_progress("removing changes that do not help", 0, 0);
             let rest = state.steps.iter().filter(|step| key_of(step) != Some(key)).cloned().collect_vec();
             let Some(without) = self.evaluate_candidate(rest, &state.unfixed_drain_blockers)? else { continue };
             let needs =
@@ -418,8 +399,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
                 true => needs(&step.subject),
                 false => is_needed_by_any,
             };
-            let (needed, useless): (Vec<ScenarioFixStep>, Vec<ScenarioFixStep>) =
-                state.steps.iter().cloned().partition(is_needed);
+            let (needed, useless): (Vec<_>, Vec<_>) = state.steps.iter().cloned().partition(is_needed);
             // Forget that the removed changes were tried, because they may help on additional seeds.
             for change in useless.iter().flat_map(|step| &step.changes) {
                 self.tried_values.remove(&change.path());

@@ -17,6 +17,24 @@ use crate::sim::{Outcome, OutcomeDetailLevel};
 use crate::world::ids::AppId;
 use crate::world::spec::OnSigterm;
 
+/// Advised scenario changes that are applied and withdrawn together.
+#[derive(Clone, Debug)]
+pub(super) struct ScenarioFixStep {
+    pub(super) changes: Vec<SettingChange>,
+    /// Whether the changes are standard practice, and so are kept even if the simulated seeds do not need them.
+    pub(super) is_standard_practice: bool,
+    pub(super) subject: ProblemSubject,
+}
+
+/// The changes in effect. A later step overrides an earlier one's value for the same key.
+pub(super) fn effective_changes(steps: &[ScenarioFixStep]) -> Vec<&SettingChange> {
+    let mut seen = BTreeSet::new();
+    let latest_first = steps.iter().flat_map(|step| &step.changes).rev();
+    let mut changes = latest_first.filter(|change| seen.insert(change.path())).collect_vec();
+    changes.reverse();
+    changes
+}
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct MultiSeedResults {
     pub(super) totals: SeedResults,
@@ -30,15 +48,7 @@ pub(super) struct MultiSeedResults {
 
 impl MultiSeedResults {
     fn from_run(seed: u64, outcome: &Outcome, index: &ScenarioIndex<'_>) -> MultiSeedResults {
-        let came = SeedResults {
-            seeds: 1,
-            failing: u64::from(outcome.verdict != Verdict::Holds),
-            lost: outcome.requests.lost,
-            exposed_s: outcome.requests.exposed_s,
-            seconds: outcome.upgrade.seconds,
-            extra_node_hours: outcome.cost.extra_node_hours,
-        };
-        let mut tried = MultiSeedResults { totals: came, ..MultiSeedResults::default() };
+        let mut tried = MultiSeedResults { totals: SeedResults::from_run(outcome), ..MultiSeedResults::default() };
         tried.add_problems(diagnose_problems(index, outcome).into_iter().filter(|problem| !problem.accepted));
         if outcome.verdict != Verdict::Holds {
             tried.failing_seeds.push((seed, tried.problems.keys().cloned().collect_set()));
@@ -46,12 +56,8 @@ impl MultiSeedResults {
         tried
     }
 
-    pub(super) fn add(&mut self, more: MultiSeedResults) {
-        let (sum, part) = (&mut self.totals, more.totals);
-        (sum.seeds, sum.failing, sum.lost) = (sum.seeds + part.seeds, sum.failing + part.failing, sum.lost + part.lost);
-        sum.exposed_s = sum.exposed_s.max(part.exposed_s);
-        sum.seconds = sum.seconds.max(part.seconds);
-        sum.extra_node_hours = sum.extra_node_hours.max(part.extra_node_hours);
+    pub(super) fn add_seeds(&mut self, more: MultiSeedResults) {
+        self.totals.add_seeds(more.totals);
         self.failing_seeds.extend(more.failing_seeds);
         self.add_problems(more.problems.into_values());
     }
@@ -71,59 +77,73 @@ impl MultiSeedResults {
     }
 }
 
+/// The results of one scenario with normal pod start-up times, and with slow ones.
+#[derive(Clone, Default)]
+pub(super) struct ResultsByStartUp {
+    pub(super) normal_start: MultiSeedResults,
+    pub(super) slow_start: MultiSeedResults,
+}
+
+impl ResultsByStartUp {
+    pub(super) fn add_seeds(&mut self, more: ResultsByStartUp) {
+        self.normal_start.add_seeds(more.normal_start);
+        self.slow_start.add_seeds(more.slow_start);
+    }
+}
+
+/// A scenario and the seeds to simulate it with.
+pub(super) struct ScenarioSeeds<'a> {
+    pub(super) scenario: &'a Scenario,
+    pub(super) seeds: &'a [u64],
+}
+
 /// Scales a run's estimated cost: an event counts once more for every this many client groups (sets of simulated
 /// clients). Node and endpoint changes take longer with more groups. An estimate from the `clusters` benchmark.
 const CLIENT_GROUPS_PER_EVENT_WEIGHT: u64 = 16;
 
-pub(super) struct CandidateFixRunner<'p, 'c, 'a, 'w> {
+pub(super) struct CandidateFixRunner<'p, 'w> {
     scenario: &'p Scenario,
     scenario_toml: String,
-    pub(super) runner: &'c BatchRunner<'a, 'w>,
+    runner: &'p BatchRunner<'p, 'w>,
     max_events_per_run: Cell<u64>,
 }
 
-impl<'p, 'c, 'a, 'w> CandidateFixRunner<'p, 'c, 'a, 'w> {
-    pub(super) fn new(plan: &'p Scenario, runner: &'c BatchRunner<'a, 'w>) -> CandidateFixRunner<'p, 'c, 'a, 'w> {
-        CandidateFixRunner {
-            scenario: plan,
-            scenario_toml: scenario::document(plan),
-            runner,
-            max_events_per_run: Cell::new(1),
-        }
+impl<'p, 'w> CandidateFixRunner<'p, 'w> {
+    pub(super) fn new(plan: &'p Scenario, runner: &'p BatchRunner<'p, 'w>) -> CandidateFixRunner<'p, 'w> {
+        let scenario_toml = scenario::document(plan);
+        CandidateFixRunner { scenario: plan, scenario_toml, runner, max_events_per_run: Cell::new(1) }
     }
 
     /// The cost of the longest run so far, in simulation events of a small cluster. Unlike time, this is the same on
     /// every machine.
     pub(super) fn weighted_events_per_run(&self) -> u64 {
-        self.max_events_per_run
-            .get()
-            .saturating_mul(1 + self.scenario.spec.groups.len() as u64 / CLIENT_GROUPS_PER_EVENT_WEIGHT)
+        let weight = 1 + self.scenario.spec.groups.len() as u64 / CLIENT_GROUPS_PER_EVENT_WEIGHT;
+        self.max_events_per_run.get().saturating_mul(weight)
     }
 
-    pub(super) fn scenario_with_changes(&self, changes: &[&SettingChange]) -> Option<Scenario> {
-        if changes.is_empty() {
+    /// `None` if the changes make the scenario invalid.
+    pub(super) fn scenario_with_steps(&self, steps: &[ScenarioFixStep]) -> Option<Scenario> {
+        let sets = effective_changes(steps).into_iter().map(SettingChange::set_argument).collect_vec();
+        if sets.is_empty() {
             return Some(self.scenario.clone());
         }
-        let sets = changes.iter().map(|change| format!("{}={}", change.path(), change.value)).collect_vec();
         scenario::parse_with(&self.scenario.name, &self.scenario_toml, (&sets, None), &self.scenario.own).ok()
     }
 
-    pub(super) fn run_scenarios_on_seeds<const N: usize>(
-        &self,
-        plans: [(&Scenario, &[u64]); N],
-    ) -> Result<[MultiSeedResults; N], SearchFailure> {
-        self.run_scenarios_until(plans, &|| false)
+    pub(super) fn run_seeds(&self, scenario: &Scenario, seeds: &[u64]) -> Result<MultiSeedResults, SearchFailure> {
+        Ok(self.run_both_start_ups(ScenarioSeeds { scenario, seeds }, None, &|| false)?.normal_start)
     }
 
-    /// Like [`CandidateFixRunner::run_scenarios_on_seeds`], but starts no run once `is_out_of_time` is true.
-    pub(super) fn run_scenarios_until<const N: usize>(
+    /// Simulates both sets of seeds in one parallel batch. Starts no run once `is_out_of_time` is true.
+    pub(super) fn run_both_start_ups(
         &self,
-        plans: [(&Scenario, &[u64]); N],
+        normal_start: ScenarioSeeds<'_>,
+        slow_start: Option<ScenarioSeeds<'_>>,
         is_out_of_time: &(dyn Fn() -> bool + Sync),
-    ) -> Result<[MultiSeedResults; N], SearchFailure> {
-        let stop = self.runner.stop_flag();
-        let indexes = plans.map(|(plan, _)| ScenarioIndex::new(plan));
-        let runs = (0..N).flat_map(|at| plans[at].1.iter().map(move |seed| (at, *seed))).collect_vec();
+    ) -> Result<ResultsByStartUp, SearchFailure> {
+        let (stop, sets) = (self.runner.stop_flag(), std::iter::once(normal_start).chain(slow_start).collect_vec());
+        let indexes = sets.iter().map(|set| ScenarioIndex::new(set.scenario)).collect_vec();
+        let runs = (0..sets.len()).flat_map(|at| sets[at].seeds.iter().map(move |seed| (at, *seed))).collect_vec();
         let one = |&(at, seed): &(usize, u64)| {
             // Check for cancellation here, because a short run can end before it checks the flag itself.
             if stop.load(Ordering::Relaxed) {
@@ -132,16 +152,17 @@ impl<'p, 'c, 'a, 'w> CandidateFixRunner<'p, 'c, 'a, 'w> {
             if is_out_of_time() {
                 return Ok((MultiSeedResults::default(), 0));
             }
-            let outcome = run_seed_with_detail(plans[at].0, seed, OutcomeDetailLevel::Findings, stop)?;
+            let outcome = run_seed_with_detail(sets[at].scenario, seed, OutcomeDetailLevel::Findings, stop)?;
             Ok((MultiSeedResults::from_run(seed, &outcome, &indexes[at]), outcome.events))
         };
-        let mut all = [(); N].map(|()| MultiSeedResults::default());
+        let mut all = <[MultiSeedResults; 2]>::default();
         for ((at, _), ran) in runs.iter().zip(self.runner.map_parallel(&runs, one)) {
             let (tried, events) = ran?;
             self.max_events_per_run.set(self.max_events_per_run.get().max(events));
-            all[*at].add(tried);
+            all[*at].add_seeds(tried);
         }
-        Ok(all)
+        let [normal_start, slow_start] = all;
+        Ok(ResultsByStartUp { normal_start, slow_start })
     }
 }
 

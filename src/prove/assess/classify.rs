@@ -81,7 +81,7 @@ impl HarmBeyondControlRuns {
 struct RunToClassify<'r> {
     outcome: &'r Outcome,
     faults: &'r [InjectedFault<'r>],
-    cancel_flag: &'r AtomicBool,
+    stop: &'r AtomicBool,
 }
 
 /// The worst harm in the control runs (same faults, no upgrade) of one run.
@@ -110,11 +110,10 @@ impl HarmClassifier {
 
     /// Copies this classifier's pass criteria for `plan`, a scenario that was reduced to a counterexample.
     pub(crate) fn for_minimized_scenario(&self, plan: &Scenario) -> HarmClassifier {
-        let (objective, explicit) = (self.objective.clone(), self.explicitly_limited_invariants.clone());
         HarmClassifier {
             control_runs: ControlRuns::new(plan),
-            objective,
-            explicitly_limited_invariants: explicit,
+            objective: self.objective.clone(),
+            explicitly_limited_invariants: self.explicitly_limited_invariants.clone(),
             accepted_findings: accepted_outages_and_errors(plan),
             at_risk_time_limits: plan.time_at_risk_limits().clone(),
             ..*self
@@ -131,31 +130,23 @@ impl HarmClassifier {
         if outcome.verdict != Verdict::Refuted || faults.is_empty() {
             return Ok(HarmClassification::default());
         }
-        let run = RunToClassify { outcome, faults, cancel_flag: stop };
+        let run = RunToClassify { outcome, faults, stop };
         if !outcome.reasons.iter().any(|reason| self.is_compared_with_control_runs(&reason.law)) {
             let flaws = self.harm_beyond_control_runs(outcome, &WorstHarm::default());
-            return Ok(HarmClassification {
-                harm_without_upgrade: None,
-                violations: self.build_violations(run, ViolationClass::Flaw, &flaws, None),
-            });
+            let violations = self.build_violations(run, ViolationClass::Flaw, &flaws, None);
+            return Ok(HarmClassification { harm_without_upgrade: None, violations });
         }
         let sample = self.control_runs.standard_control_runs(faults, stop)?;
-        let mut classified = HarmClassification {
-            harm_without_upgrade: Some(sample.worst.cluster_harm.clone()),
-            violations: Vec::new(),
-        };
-        let mut refuting = Vec::new();
+        let (mut violations, mut refuting) = (Vec::new(), Vec::new());
         if !self.harm_beyond_control_runs(outcome, &sample.worst).is_empty() {
             let compared = self.compare_with_control_runs(run, &sample)?;
-            let (beyond, mut flaws) = (
-                self.harm_beyond_control_runs(outcome, &compared.without_upgrade),
-                self.harm_beyond_control_runs(outcome, &compared.with_replayed_failovers),
-            );
+            let beyond = self.harm_beyond_control_runs(outcome, &compared.without_upgrade);
+            let mut flaws = self.harm_beyond_control_runs(outcome, &compared.with_replayed_failovers);
             let is_providers = self.is_managed_control_plane_risk(faults, &flaws);
             if is_providers {
                 flaws.clear();
             }
-            classified.violations = match (flaws.is_empty(), is_providers) {
+            violations = match (flaws.is_empty(), is_providers) {
                 (false, _) => self.build_violations(run, ViolationClass::Flaw, &flaws, Some(&compared)),
                 (true, false) => self.build_violations(run, ViolationClass::Unavoidable, &beyond, Some(&compared)),
                 (true, true) => self.build_violations(run, ViolationClass::Provider, &beyond, Some(&compared)),
@@ -166,7 +157,7 @@ impl HarmClassifier {
             !self.is_compared_with_control_runs(law) || refuting.iter().any(|excess| excess.invariant == law)
         };
         outcome.reasons.retain(|reason| refutes(&reason.law));
-        let harms = classified.violations.iter().map(|violation| &violation.example);
+        let harms = violations.iter().map(|violation| &violation.example);
         if let Some(worst) =
             harms.filter(|example| example.measure != HarmMetric::Invariant).max_by_key(|it| it.severity_key())
         {
@@ -178,7 +169,7 @@ impl HarmClassifier {
             Some(reason) if reason.law == LIMIT => Verdict::Undecided,
             Some(_) => Verdict::Refuted,
         };
-        Ok(classified)
+        Ok(HarmClassification { harm_without_upgrade: Some(sample.worst.cluster_harm.clone()), violations })
     }
 
     /// Builds the pass criteria for a counterexample file. Fixed limits replace the comparison with control runs (same
@@ -244,11 +235,8 @@ impl HarmClassifier {
                 && all.iter().all(|known| known.invariant != *law)
             {
                 let etcd = outcome.etcd.as_ref().filter(|_| law == laws::ETCD_QUORUM);
-                all.push(excess(
-                    None,
-                    HarmMetric::Invariant,
-                    Span::nanos(etcd.map_or(0, |it| to_nanos(it.quorum_lost_s))),
-                ));
+                let without_quorum = Span::nanos(etcd.map_or(0, |etcd| to_nanos(etcd.quorum_lost_s)));
+                all.push(excess(None, HarmMetric::Invariant, without_quorum));
             }
         }
         all
@@ -289,36 +277,29 @@ impl HarmClassifier {
             let lost_quorum = all.iter().any(|excess| excess.invariant == laws::ETCD_QUORUM);
             all.into_iter().filter(move |excess| !lost_quorum && self.is_compared_with_control_runs(&excess.invariant))
         };
-        let mut sample = Cow::Borrowed(standard_controls);
-        let mut paired = Some(ControlRuns::control_run_with_same_seed(run.faults, run.outcome.seed));
+        let RunToClassify { outcome, faults, stop } = run;
+        let (controls, mut sample) = (&self.control_runs, Cow::Borrowed(standard_controls));
+        let mut paired = Some(ControlRuns::control_run_with_same_seed(faults, outcome.seed));
         for excess in harms(&standard_controls.worst) {
-            let on_hosts = excess
-                .app
-                .map(|app| self.control_runs.control_runs_on_workload_nodes(app, run.faults))
-                .unwrap_or_default();
+            let on_hosts =
+                excess.app.map(|app| controls.control_runs_on_workload_nodes(app, faults)).unwrap_or_default();
             for trial in paired.take().into_iter().chain(on_hosts) {
                 if self.exceeds_harm_in_control_runs(&excess, &sample.worst)
-                    && let Some(measured) =
-                        self.control_runs.run_additional_control_run(trial, run.faults, run.cancel_flag)?
+                    && let Some(measured) = controls.run_additional_control_run(trial, faults, stop)?
                 {
                     sample.to_mut().add(measured);
                 }
             }
         }
-        let injected = run.faults.iter().map(|(_, at)| *at).min().unwrap_or_default();
-        let handovers = unavoidable::overlapping_failovers(&run.outcome.impact, injected);
+        let injected = faults.iter().map(|(_, at)| *at).min().unwrap_or_default();
+        let handovers = unavoidable::overlapping_failovers(&outcome.impact, injected);
         let mut replayed = sample.worst.clone();
         for excess in harms(&sample.worst).filter(|_| !handovers.is_empty()) {
             for (replay, trial) in FailoverReplay::for_each_time_shift(&handovers)
                 .zip(control_runs_to_replay(&sample, &excess).into_iter().cycle())
             {
                 if self.exceeds_harm_in_control_runs(&excess, &replayed)
-                    && let Some(measured) = self.control_runs.simulate_control_run(
-                        trial.clone(),
-                        run.faults,
-                        Some(replay),
-                        run.cancel_flag,
-                    )?
+                    && let Some(measured) = controls.simulate_control_run(trial.clone(), faults, Some(replay), stop)?
                 {
                     replayed.merge_max(&measured.harm);
                 }
@@ -384,12 +365,9 @@ fn accepted_outages_and_errors(plan: &Scenario) -> BTreeSet<(AppId, Severity)> {
 /// upgrade's unavoidable leader failovers and API reconnections.
 fn control_runs_to_replay<'s>(sample: &'s ControlRunSample, excess: &HarmBeyondControlRuns) -> Vec<&'s ControlRunSpec> {
     let at_risk = HarmBeyondControlRuns { measure: HarmMetric::TimeAtRisk, ..excess.clone() };
-    let is_harmless = at_risk.worst_value_in_control_runs(&sample.worst).is_zero();
-    let mut runs = sample
-        .runs
-        .iter()
-        .filter(|run| is_harmless || !at_risk.worst_value_in_control_runs(&run.harm).is_zero())
-        .collect_vec();
+
+    let was_harmed = |harm: &WorstHarm| !at_risk.worst_value_in_control_runs(harm).is_zero();
+    let mut runs = sample.runs.iter().filter(|run| !was_harmed(&sample.worst) || was_harmed(&run.harm)).collect_vec();
     runs.dyn_sort_by_key(|run| {
         Reverse((excess.worst_value_in_control_runs(&run.harm), at_risk.worst_value_in_control_runs(&run.harm)))
     });

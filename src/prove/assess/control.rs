@@ -152,9 +152,9 @@ impl ControlRuns {
                 let targets = alike.iter().enumerate().map(target).collect_vec();
                 let trial =
                     ControlRunSpec { cluster_index: cluster, seed, injection_delay_steps: index as u64, targets };
-                self.simulate_control_run(trial, faults, None, stop)?
-                    .into_iter()
-                    .for_each(|run| sample.add(Arc::new(run)));
+                if let Some(run) = self.simulate_control_run(trial, faults, None, stop)? {
+                    sample.add(Arc::new(run));
+                }
             }
             Ok(Arc::new(sample))
         })
@@ -163,12 +163,8 @@ impl ControlRuns {
     /// The control run (same faults, no upgrade) that has the same seed, and therefore initial pod placement, and the
     /// same fault targets as the run under test.
     pub(crate) fn control_run_with_same_seed(faults: &[InjectedFault<'_>], seed: u64) -> ControlRunSpec {
-        ControlRunSpec {
-            cluster_index: 0,
-            seed,
-            injection_delay_steps: 0,
-            targets: faults.iter().map(|(fault, _)| fault.target).collect_vec(),
-        }
+        let targets = faults.iter().map(|(fault, _)| fault.target).collect_vec();
+        ControlRunSpec { cluster_index: 0, seed, injection_delay_steps: 0, targets }
     }
 
     /// Runs without an upgrade that aim the node faults at the nodes of one workload. Empty if the standard runs
@@ -192,12 +188,8 @@ impl ControlRuns {
                 false => fault.target,
             };
             let targets = (first..).zip(faults).map(target).collect_vec();
-            ControlRunSpec {
-                cluster_index: self.clusters.len() - 1,
-                seed: 1,
-                injection_delay_steps: u64::from(first),
-                targets,
-            }
+            let cluster_index = self.clusters.len() - 1;
+            ControlRunSpec { cluster_index, seed: 1, injection_delay_steps: u64::from(first), targets }
         };
         (0..replicas.min(MAX_CONTROL_RUN_NODES_PER_WORKLOAD)).map(trial).collect_vec()
     }
@@ -257,10 +249,8 @@ impl ControlRuns {
         let outcome = run.with_summary_statistics_only().complete(&plan, RunOptions::default())?.outcome;
         let laws = outcome.reasons.into_iter().map(|reason| reason.law).collect_set();
         let cost = ControlRunHarm { exposed: to_nanos(outcome.requests.exposed_s), lasts, laws };
-        Ok(Some(ControlRunResult {
-            parameters,
-            harm: WorstHarm { cluster_harm: cost, workload_harm: outcome.impact.workloads },
-        }))
+        let harm = WorstHarm { cluster_harm: cost, workload_harm: outcome.impact.workloads };
+        Ok(Some(ControlRunResult { parameters, harm }))
     }
 }
 

@@ -311,11 +311,8 @@ impl Risks {
     pub(in crate::prove) fn add_workload_locations(&mut self, original_scenario: &Scenario) {
         let apps = original_scenario.spec.apps.entries().map(|(id, app)| (&app.name, id)).collect_map();
         for risk in self.flaws.iter_mut().chain(&mut self.residual_risks) {
-            risk.location = risk
-                .worst
-                .workload
-                .as_ref()
-                .and_then(|name| original_scenario.workload_source_location(*apps.get(name)?));
+            let app = risk.worst.workload.as_ref().and_then(|name| apps.get(name));
+            risk.location = app.and_then(|app| original_scenario.workload_source_location(*app));
         }
     }
 

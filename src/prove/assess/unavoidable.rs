@@ -5,7 +5,8 @@
 //! run under test, but for no longer than a healthy control plane needs, so an API outage is not excused.
 
 use crate::base::{Collect, Span, Time};
-use crate::observe::failovers::{ControlPlaneFailover, ControlPlaneFailoverKind};
+use crate::observe::failovers::ControlPlaneFailover;
+use crate::observe::failovers::ControlPlaneFailoverKind::{ApiReconnection, LeaderFailover};
 use crate::sim::ScriptedClusterChange;
 use crate::sim::result::workloads::RunClientImpact;
 use crate::world::components::api::{ApiDisturbance, HTTP2_PING_TIMEOUT};
@@ -30,8 +31,8 @@ const FAILOVER_EFFECT_DURATION: Span = Span::secs(10);
 /// The leader failovers and API reconnections that can have added to the harm of a fault that was injected at
 /// `injected_at`.
 pub(crate) fn overlapping_failovers(impact: &RunClientImpact, injected_at: Time) -> Vec<ControlPlaneFailover> {
-    let overlaps = |handover: &&ControlPlaneFailover| {
-        handover.to + FAILOVER_EFFECT_DURATION > injected_at && handover.from < impact.at_risk_until
+    let overlaps = |failover: &&ControlPlaneFailover| {
+        failover.to + FAILOVER_EFFECT_DURATION > injected_at && failover.from < impact.at_risk_until
     };
     impact.failovers.iter().filter(overlaps).copied().collect_vec()
 }
@@ -59,30 +60,21 @@ impl<'h> FailoverReplay<'h> {
         spec: &Spec,
         failing_control_plane_node: Option<MasterId>,
     ) -> Vec<(Time, ScriptedClusterChange)> {
-        let mut all = self
-            .disturbances_for_failover_delays(spec)
-            .into_iter()
-            .map(|(at, delay)| (at, ScriptedClusterChange::ApplyDisturbance(delay)))
-            .collect_vec();
+        let apply = ScriptedClusterChange::ApplyDisturbance;
+        let mut all =
+            self.disturbances_for_failover_delays(spec).into_iter().map(|(at, it)| (at, apply(it))).collect_vec();
         let Some(master) = failing_control_plane_node else { return all };
         // If a node fails while its API server shuts down, the server's clients have already missed heartbeats. To
         // reproduce that, restart the server with all clients that earlier reconnections can have moved to it.
-        for handover in
-            self.failovers.iter().filter(|handover| handover.kind == ControlPlaneFailoverKind::ApiReconnection)
-        {
-            let (from, to) = api_stall_period(handover, spec);
-            all.push((self.apply_time_shift(from), ScriptedClusterChange::MoveClientsToApiServer(master)));
+        for failover in self.failovers.iter().filter(|failover| failover.kind == ApiReconnection) {
+            let (from, to) = api_stall_period(failover, spec);
+            let (from, to) = (self.apply_time_shift(from), self.apply_time_shift(to));
+            all.push((from, ScriptedClusterChange::MoveClientsToApiServer(master)));
             for (process, signal) in
                 [(ControlPlaneProcess::Etcd, Signal::Kill), (ControlPlaneProcess::ApiServer, Signal::Term)]
             {
-                all.push((
-                    self.apply_time_shift(from),
-                    ScriptedClusterChange::ApplyDisturbance(Disturbance::StopProcess { master, process, signal }),
-                ));
-                all.push((
-                    self.apply_time_shift(to),
-                    ScriptedClusterChange::ApplyDisturbance(Disturbance::StartProcess { master, process }),
-                ));
+                all.push((from, apply(Disturbance::StopProcess { master, process, signal })));
+                all.push((to, apply(Disturbance::StartProcess { master, process })));
             }
         }
         all
@@ -93,29 +85,26 @@ impl<'h> FailoverReplay<'h> {
     }
 
     fn disturbances_for_failover_delays(self, spec: &Spec) -> Vec<(Time, Disturbance)> {
-        let periods = |kind| self.failovers.iter().filter(move |handover| handover.kind == kind);
+        let periods = |kind| self.failovers.iter().filter(move |failover| failover.kind == kind);
         let mut all = Vec::new();
         let mut on_every_replica = |at: Time, disturbance: &dyn Fn(MasterId) -> Disturbance| {
             let at = self.apply_time_shift(at);
             all.extend((0..spec.control_plane.replicas).map(|master| (at, disturbance(MasterId(master)))));
         };
         let process = ControlPlaneProcess::ControllerManager;
-        for (stop, restart) in periods(ControlPlaneFailoverKind::LeaderFailover)
-            .map(|handover| controller_stop_and_restart_times(handover, spec))
-        {
+        for failover in periods(LeaderFailover) {
+            let (stop, restart) = controller_stop_and_restart_times(failover, spec);
             on_every_replica(stop, &|master| Disturbance::StopProcess { master, process, signal: Signal::Kill });
             on_every_replica(restart, &|master| Disturbance::StartProcess { master, process });
         }
         // Which clients use the affected API server is random, so this run without an upgrade delays writes on every
         // API server.
-        let delay = |master, wait| Disturbance::Api(ApiDisturbance::Overload { master, wait });
-        let stalls = periods(ControlPlaneFailoverKind::ApiReconnection)
-            .map(|handover| api_stall_period(handover, spec))
-            .collect_vec();
+
+        let stalls = periods(ApiReconnection).map(|failover| api_stall_period(failover, spec)).collect_vec();
         for at in stalls.iter().flat_map(|(from, to)| [*from, *to]) {
             let current = stalls.iter().filter(|(from, to)| (*from..*to).contains(&at));
             let wait = current.map(|(from, to)| to.since(*from)).max().unwrap_or_default();
-            on_every_replica(at, &|master| delay(master, wait));
+            on_every_replica(at, &|master| Disturbance::Api(ApiDisturbance::Overload { master, wait }));
         }
         all
     }
@@ -149,19 +138,12 @@ mod tests {
     #[test]
     fn a_control_run_reproduces_an_outage_only_for_a_healthy_failover_duration() {
         let (spec, at) = (small_spec(), |seconds| Time::ZERO + Span::secs(seconds));
-        let handover = |kind, to| ControlPlaneFailover { kind, from: at(100), to: at(to) };
+        let failover = |kind, to| ControlPlaneFailover { kind, from: at(100), to: at(to) };
         let controllers = &spec.control_plane.controllers;
         assert_eq!((controllers.lease_duration, controllers.retry_period), (Span::secs(15), Span::secs(2)));
-        assert_eq!(
-            controller_stop_and_restart_times(&handover(ControlPlaneFailoverKind::LeaderFailover, 118), &spec),
-            (at(100), at(105))
-        );
-        let (stop, restart) =
-            controller_stop_and_restart_times(&handover(ControlPlaneFailoverKind::LeaderFailover, 400), &spec);
+        assert_eq!(controller_stop_and_restart_times(&failover(LeaderFailover, 118), &spec), (at(100), at(105)));
+        let (stop, restart) = controller_stop_and_restart_times(&failover(LeaderFailover, 400), &spec);
         assert_eq!(restart.since(stop), Span::millis(8_400));
-        assert_eq!(
-            api_stall_period(&handover(ControlPlaneFailoverKind::ApiReconnection, 400), &spec),
-            (at(100), at(145))
-        );
+        assert_eq!(api_stall_period(&failover(ApiReconnection, 400), &spec), (at(100), at(145)));
     }
 }

@@ -130,10 +130,8 @@ impl EquivalenceClasses {
         injection_points: &[InjectionPoint<'_>],
     ) -> Vec<Vec<FaultInjectionRole>> {
         if self.injection_coverage == InjectionCoverage::Every || injection_points.is_empty() {
-            return vec![
-                vec![FaultInjectionRole::Representative; self.kind_and_target_indices.len()];
-                injection_points.len()
-            ];
+            let roles = vec![FaultInjectionRole::Representative; self.kind_and_target_indices.len()];
+            return vec![roles; injection_points.len()];
         }
         let scene = run.scene(&self.workload_classes);
         let situations = &mut self.target_state_ids;
@@ -155,14 +153,10 @@ impl EquivalenceClasses {
                 self.seen_injections += 1;
                 let met = &mut met[classes[*target] + kind];
                 *met += 1;
+                let runs_all = self.expected_injections <= MAX_EXHAUSTIVE_FAULT_INJECTIONS;
                 lots.push(match is_drawn {
                     true => FaultInjectionRole::CrossCheck,
-                    false
-                        if self.expected_injections <= MAX_EXHAUSTIVE_FAULT_INJECTIONS
-                            || should_simulate_nth_equivalent(*met) =>
-                    {
-                        FaultInjectionRole::Representative
-                    }
+                    false if runs_all || should_simulate_nth_equivalent(*met) => FaultInjectionRole::Representative,
                     false => FaultInjectionRole::Skipped,
                 });
             }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use crate::base::{Collect, Span, Time};
 use crate::observe::trace::Trace;
+use crate::prove::assess::cost::to_nanos;
 use crate::sim::Outcome;
 use crate::world::ids::PodId;
 use crate::world::messages::fact::Fact;
@@ -46,14 +47,13 @@ pub struct InjectionTimes {
 impl InjectionTimes {
     /// Finds the times at which to inject faults, from the outcome and trace of a fault-free run.
     pub fn of(outcome: &Outcome, trace: &Trace) -> InjectionTimes {
-        let nanos = |seconds: f64| (seconds * 1e9).round() as u64;
         let steps = &outcome.upgrade.steps;
         let offsets = steps.iter().map(|step| match step.end_s {
-            Some(end) => start_middle_end_offsets(Span::nanos(nanos(end).saturating_sub(nanos(step.start_s)))),
+            Some(end) => start_middle_end_offsets(Span::nanos(to_nanos(end).saturating_sub(to_nanos(step.start_s)))),
             None => vec![Span::ZERO],
         });
-        let from = steps.first().map_or(0, |step| nanos(step.start_s));
-        let ends = steps.iter().map(|step| nanos(step.end_s.unwrap_or(step.start_s)));
+        let from = steps.first().map_or(0, |step| to_nanos(step.start_s));
+        let ends = steps.iter().map(|step| to_nanos(step.end_s.unwrap_or(step.start_s)));
         let to = ends.max().unwrap_or(from).max(from);
         let during = (Time::from_nanos(from), Time::from_nanos(to));
         let (changes, beside) = fault_times_near_cluster_changes(trace, during).into_iter().unzip();
@@ -76,14 +76,10 @@ fn start_middle_end_offsets(phase_length: Span) -> Vec<Span> {
 }
 
 fn fault_times_near_cluster_changes(trace: &Trace, during: (Time, Time)) -> BTreeMap<Time, NearbyEvents> {
-    let millis = |at: Time| Time::from_nanos(at.nanos() / 1_000_000 * 1_000_000);
-    let beside = |at: Time| {
-        let at = millis(at);
-        [
-            at.since(Time::ZERO + FAULT_OFFSET_FROM_CLUSTER_CHANGE),
-            at.since(Time::ZERO) + FAULT_OFFSET_FROM_CLUSTER_CHANGE,
-        ]
-        .map(|span| Time::ZERO + span)
+    let before_and_after = |at: Time| {
+        let since_start = Span::millis(at.nanos() / 1_000_000);
+        let offset = FAULT_OFFSET_FROM_CLUSTER_CHANGE;
+        [Time::ZERO + since_start.saturating_sub(offset), Time::ZERO + since_start + offset]
     };
     let mut all: BTreeMap<Time, NearbyEvents> = BTreeMap::new();
     for record in trace.records.iter().filter(|record| (during.0..=during.1).contains(&record.at)) {
@@ -93,7 +89,7 @@ fn fault_times_near_cluster_changes(trace: &Trace, during: (Time, Time)) -> BTre
             Fact::EndpointSet { pod, .. } => (false, false, Some(pod)),
             _ => continue,
         };
-        for (after, at) in [false, true].into_iter().zip(beside(record.at)) {
+        for (after, at) in [false, true].into_iter().zip(before_and_after(record.at)) {
             let known = all.entry(at).or_default();
             known.leader |= leader;
             known.lease |= lease;

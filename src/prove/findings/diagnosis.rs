@@ -50,14 +50,14 @@ pub(crate) struct Problem {
 }
 
 impl Problem {
-    fn for_workload(
-        app: AppId,
-        severity: Severity,
-        causes: Vec<Cause>,
-        evidence: &ObservedWorkloadProblems,
-    ) -> Problem {
-        let (subject, evidence) = (ProblemSubject::Workload(app), evidence.clone());
+    /// A problem that is not accepted and has no evidence.
+    pub(crate) fn new(subject: ProblemSubject, severity: Severity, causes: Vec<Cause>) -> Problem {
+        let evidence = ObservedWorkloadProblems::default();
         Problem { subject, severity, causes, accepted: false, evidence, cluster_violation: None, runbook: None }
+    }
+
+    fn for_workload(app: AppId, severity: Severity, causes: Vec<Cause>, evidence: &ObservedWorkloadProblems) -> Self {
+        Problem { evidence: evidence.clone(), ..Problem::new(ProblemSubject::Workload(app), severity, causes) }
     }
 
     /// Whether the problem is only that DNS queries are delayed, which the scenario's clients tolerate.
@@ -121,15 +121,8 @@ fn cluster_problem(index: &ScenarioIndex<'_>, reason: &Reason) -> Problem {
         VERSION_SKEW_INVARIANT => (Severity::Violation, Cause::VersionSkew),
         _ => (Severity::Violation, Cause::OtherInvariant),
     };
-    Problem {
-        subject: ProblemSubject::Cluster(reason.law.clone()),
-        severity,
-        causes: vec![cause],
-        accepted: false,
-        evidence: ObservedWorkloadProblems::default(),
-        cluster_violation: Some(reason.clone()),
-        runbook: None,
-    }
+    let subject = ProblemSubject::Cluster(reason.law.clone());
+    Problem { cluster_violation: Some(reason.clone()), ..Problem::new(subject, severity, vec![cause]) }
 }
 
 /// How a workload blocks an upgrade that has stopped, or would block it once the drains reach its nodes.
@@ -207,11 +200,8 @@ fn traffic_problem(
         || evidence.lost_requests > 0 && violates(laws::NO_LOSS)
         || evidence.time_at_risk > Span::ZERO && violates(laws::NO_EXPOSURE)
         || evidence.ready_pods_if_unavailable.is_some() && violates(laws::AVAILABILITY);
-    let mut causes = evidence
-        .ready_pods_if_unavailable
-        .map(|_| unavailability_cause(index, app, evidence))
-        .into_iter()
-        .collect_vec();
+    let mut causes =
+        Vec::from_iter(evidence.ready_pods_if_unavailable.map(|_| unavailability_cause(index, app, evidence)));
     causes.extend(operators::quorum_loss_cause(index, app, evidence));
     let mut symptoms = evidence.symptoms.iter().map(|(symptom, _)| *symptom).collect_vec();
     // Put missing endpoints first, because the other symptoms of an outage usually cover only its first seconds.
@@ -254,9 +244,7 @@ fn cause_of_symptom(
     let fills_grace = !spec.pre_stop.is_zero() && spec.pre_stop >= spec.grace;
     match symptom {
         RequestFailureSymptom::NoEndpoints => no_endpoints_cause(index, app, evidence),
-        RequestFailureSymptom::NoHealthyTargets if evidence.downtime.is_some() => {
-            no_endpoints_cause(index, app, evidence)
-        }
+        RequestFailureSymptom::NoHealthyTargets if lacks_pods => no_endpoints_cause(index, app, evidence),
         RequestFailureSymptom::NoHealthyTargets => Cause::NoLoadBalancerTargets,
         RequestFailureSymptom::PodFailed
         | RequestFailureSymptom::DeletedPodStopped

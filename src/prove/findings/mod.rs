@@ -19,7 +19,6 @@ use crate::base::{Collect, DynSort};
 use crate::scenario::{Scenario, Severity};
 use crate::sim::findings::Finding;
 use crate::sim::outcome::UpgradeResult;
-use crate::sim::result::workloads::ObservedWorkloadProblems;
 use crate::sim::{self, FinishedRun, RunError, RunOptions};
 use crate::world::ids::AppId;
 
@@ -80,13 +79,8 @@ fn unaccepted_drain_blockers(problems: &[Problem]) -> impl Iterator<Item = AppId
 /// The problems for accepted drain blockers. These are removed when the scenario is read, so no run shows them.
 fn accepted_drain_blockers(plan: &Scenario) -> impl Iterator<Item = Problem> {
     plan.accepted_findings().filter(|(_, severity)| *severity == Severity::Blocks).map(|(app, severity)| Problem {
-        subject: ProblemSubject::Workload(app),
-        severity,
-        causes: vec![Cause::ManualEviction],
         accepted: true,
-        evidence: ObservedWorkloadProblems::default(),
-        cluster_violation: None,
-        runbook: None,
+        ..Problem::new(ProblemSubject::Workload(app), severity, vec![Cause::ManualEviction])
     })
 }
 
@@ -101,13 +95,9 @@ struct FindingCollector<'a> {
 impl FindingCollector<'_> {
     fn add_problems(&mut self, problems: &[Problem], run: &FinishedRun, after_unblocking: bool) {
         for problem in problems {
-            let found = describe_problem(self.index, problem, run.trace.as_ref());
-            let location = found
-                .location
-                .clone()
-                .or_else(|| self.original_scenario.workload_source_location(problem.subject.workload()?));
+            let found = describe_problem(self.index, self.original_scenario, problem, run.trace.as_ref());
             let at_s = found.at_s.filter(|_| !after_unblocking);
-            self.findings.push(Finding { location, at_s, after_unblocking, ..found });
+            self.findings.push(Finding { at_s, after_unblocking, ..found });
             self.subjects.insert(problem.subject.clone());
         }
     }
@@ -119,18 +109,11 @@ impl FindingCollector<'_> {
         for (&app, evidence) in run.outcome.workloads.iter().filter(|(_, it)| !it.delayed_queries.total.is_zero()) {
             run.outcome.requests.exposed_s += evidence.delayed_queries.beyond_other_risks.as_secs_f64();
             let subject = ProblemSubject::Workload(app);
-            problems.extend((!self.subjects.contains(&subject)).then(|| Problem {
-                subject,
-                severity: Severity::Errors,
-                causes: vec![Cause::StaleDnsConntrack],
-                accepted: true,
-                evidence: ObservedWorkloadProblems {
-                    time_at_risk: evidence.delayed_queries.total,
-                    ..ObservedWorkloadProblems::default()
-                },
-                cluster_violation: None,
-                runbook: None,
-            }));
+            if !self.subjects.contains(&subject) {
+                let mut problem = Problem::new(subject, Severity::Errors, vec![Cause::StaleDnsConntrack]);
+                problem.evidence.time_at_risk = evidence.delayed_queries.total;
+                problems.push(Problem { accepted: true, ..problem });
+            }
         }
         // Do not mark these workloads as reported: a rerun without the drain blockers may show a worse problem for
         // them.

@@ -1,7 +1,7 @@
 //! Diagnoses the problems of replicated applications and of the PodDisruptionBudgets that their operators manage.
 
 use super::Problem;
-use crate::base::words::{counted, format_duration};
+use crate::base::words::{abbreviated_list, counted, format_duration};
 use crate::base::{Collect, Span};
 use crate::observe::harm::RequestFailureSymptom;
 use crate::prove::remedies::{Cause, ScenarioIndex};
@@ -138,10 +138,7 @@ pub(super) fn operator_problem_evidence(index: &ScenarioIndex<'_>, app: AppId, p
         let own =
             hooks.filter(|hook| index.plan.spec.webhooks[hook.webhook].app == app).flat_map(|hook| &hook.workloads);
         let names = own.map(|app| index.plan.workload_object_name(*app).qualified()).collect_vec();
-        return Some(format!(
-            "It denies evictions of {}.",
-            crate::base::words::abbreviated_list(&names, 3, "more workload")
-        ));
+        return Some(format!("It denies evictions of {}.", abbreviated_list(&names, 3, "more workload")));
     }
     let application = index.replicated_application(app)?;
     if cause == Cause::PdbOverlap && application.pdb != OperatorPdbPolicy::None {
@@ -150,18 +147,12 @@ pub(super) fn operator_problem_evidence(index: &ScenarioIndex<'_>, app: AppId, p
     let (state, _) = problem.evidence.quorum_loss.filter(|_| problem.severity == Severity::Outage)?;
     let lagging = (cause == Cause::ReadyBeforeInSync).then(|| {
         let time = format_duration(worst_case_time(&application.catch_up_time).as_secs_f64());
-        format!(
-            " {} Ready but not in sync; catching up takes up to {time}.",
-            match state.members_lagging {
-                1 => "1 pod was".to_owned(),
-                count => format!("{} were", counted(count.into(), "pod")),
-            }
-        )
+        let pods_were = match state.members_lagging {
+            1 => "1 pod was".to_owned(),
+            count => format!("{} were", counted(count.into(), "pod")),
+        };
+        format!(" {pods_were} Ready but not in sync; catching up takes up to {time}.")
     });
-    Some(format!(
-        "The quorum needs {} and had {}.{}",
-        state.members_needed,
-        state.members_up,
-        lagging.unwrap_or_default()
-    ))
+    let lagging = lagging.unwrap_or_default();
+    Some(format!("The quorum needs {} and had {}.{lagging}", state.members_needed, state.members_up))
 }

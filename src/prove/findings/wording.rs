@@ -7,7 +7,7 @@ use crate::observe::harm::{PodStartupStage, RequestFailureSymptom, WorkloadDownt
 use crate::observe::trace::Trace;
 use crate::observe::{ObservedEvent, laws, tell};
 use crate::prove::remedies::{Cause, ScenarioIndex};
-use crate::scenario::{ObjectName, Severity};
+use crate::scenario::{ObjectName, Scenario, Severity};
 use crate::sim::findings::Finding;
 use crate::world::ids::AppId;
 use crate::world::spec::{ClientPlacement, PdbRule};
@@ -19,8 +19,14 @@ pub(super) const PDB_INVARIANT: &str = "budget";
 /// Source: kubernetes `pkg/controller/volume/attachdetach`, `ReconcilerMaxWaitForUnmountDuration`.
 const FORCED_DETACH_TIMEOUT: Span = Span::mins(6);
 
-/// Builds a problem's finding. It gets a location only from a runbook, and a causal chain only from `trace`.
-pub(crate) fn describe_problem(index: &ScenarioIndex<'_>, problem: &Problem, trace: Option<&Trace>) -> Finding {
+/// Builds a problem's finding. `original_scenario` is the scenario as it was read, which knows where its workloads are
+/// defined. A workload's causal chain is empty without a `trace`.
+pub(crate) fn describe_problem(
+    index: &ScenarioIndex<'_>,
+    original_scenario: &Scenario,
+    problem: &Problem,
+    trace: Option<&Trace>,
+) -> Finding {
     let (plan, evidence, app) = (index.plan, &problem.evidence, problem.subject.workload());
     let (object, subject) = match &problem.subject {
         ProblemSubject::Workload(app) => {
@@ -36,13 +42,14 @@ pub(crate) fn describe_problem(index: &ScenarioIndex<'_>, problem: &Problem, tra
     let seconds = evidence.quorum_loss.map(|(_, lost)| lost).or(downtime_of_outage(problem).map(|down| down.duration));
     let seconds = seconds.unwrap_or(evidence.time_at_risk);
     let blame = problem.runbook.as_ref();
+    let runbook_location = blame.filter(|blame| blame.is_cause).map(|blame| blame.line.location.clone());
     Finding {
         id: format!("{}:{subject}", problem.severity.name()),
         severity: problem.severity,
         invariant: violated_invariant(problem).to_owned(),
         object,
         workload: app.map(|app| index.app(app).name.clone()),
-        location: blame.filter(|blame| blame.is_cause).map(|blame| blame.line.location.clone()),
+        location: runbook_location.or_else(|| original_scenario.workload_source_location(app?)),
         runbook: blame.map(|blame| blame.line.clone()),
         problem: match (app, reason) {
             (Some(app), _) => problem_headline(index, app, problem),

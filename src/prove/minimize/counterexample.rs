@@ -11,7 +11,7 @@ use crate::config::printed::document;
 use crate::config::{Table, Value};
 use crate::observe::laws::{self, Completion};
 use crate::observe::tell;
-use crate::observe::trace::Trace;
+use crate::observe::trace::Record;
 use crate::prove::assess::classify::HarmClassifier;
 use crate::prove::assess::risk::format_fault_keys;
 use crate::prove::runs::batch::{BatchRunner, SearchFailure, catch_run_failure};
@@ -20,6 +20,7 @@ use crate::prove::{edit, explain};
 use crate::scenario::Scenario;
 use crate::sim::runbook::RunbookLine;
 use crate::sim::{self, FinishedRun, RunOptions};
+use crate::world::messages::fact::Fact;
 
 // The names of earlier releases.
 pub use self::OriginalFailure as PlansOwn;
@@ -82,8 +83,8 @@ pub struct OriginalFailure {
     pub ordinary_s: Option<f64>,
 }
 
-/// The number of trace events that a counterexample shows before and after the violation.
-const TRANSCRIPT_LINES_BEFORE_AND_AFTER: (usize, usize) = (12, 3);
+const TRACE_LINES_BEFORE_VIOLATION: usize = 12;
+const TRACE_LINES_AFTER_VIOLATION: usize = 3;
 
 /// Builds the counterexample for the failing run `witness`, and minimizes it if `minimize` is set and time allows.
 /// `adjusted` is `original` with the pass criteria for that run's number of faults.
@@ -108,13 +109,12 @@ pub(in crate::prove) fn build_counterexample(
     });
     let run = FailingRun {
         name: &plan.name,
-        table,
         extensions: &plan.own,
         seed: witness.seed,
         invariant: &witness.law,
         scenario_faults,
     };
-    let mut minimizer = Minimizer::new(run, classifier, pass_criteria_table(original), stop);
+    let mut minimizer = Minimizer::new(run, table, classifier, pass_criteria_table(original), stop);
     let mut finished = replay_with_trace(&minimizer, witness, stop, is_out_of_time)?;
     let chain = minimizer.record_original_run(&finished);
     // Minimize only if the run still fails when it is replayed from a scenario file, which it always should.
@@ -124,7 +124,7 @@ pub(in crate::prove) fn build_counterexample(
             ended => ended?,
         }
     }
-    if !minimizer.applied_simplifications().is_empty() {
+    if !minimizer.applied_steps.is_empty() {
         finished = replay_with_trace(&minimizer, witness, stop, is_out_of_time)?;
     }
     let plans_own = OriginalFailure {
@@ -186,12 +186,11 @@ fn replay_with_trace(
     stop: &AtomicBool,
     is_out_of_time: &dyn Fn() -> bool,
 ) -> Result<FinishedRun, SearchFailure> {
-    let plan = minimizer
-        .parse_scenario(minimizer.current_scenario_table())
-        .map_err(|refused| replay_error(witness, refused.to_string()))?;
+    let plan =
+        minimizer.parse_scenario(&minimizer.table).map_err(|refused| replay_error(witness, refused.to_string()))?;
     let run = |stop| {
         let watch = RunOptions { trace: true, stop, ..RunOptions::default() };
-        catch_run_failure(minimizer.seed(), || witness.faults.clone(), || sim::run(&plan, minimizer.seed(), watch))
+        catch_run_failure(witness.seed, || witness.faults.clone(), || sim::run(&plan, witness.seed, watch))
     };
     match run(Some(stop)) {
         Err(SearchFailure::Stopped) if is_out_of_time() => run(None),
@@ -213,16 +212,14 @@ fn assemble_counterexample(
     let reason = finished.outcome.reasons.iter().find(|reason| reason.law == witness.law);
     let Some(reason) = reason else {
         let what = "a run resumed from a snapshot differs from the same run replayed from the start";
-        return Err(replay_error(
-            witness,
-            format!("{what} (digests {} and {})", witness.digest, finished.outcome.digest),
-        ));
+        let why = format!("{what} (digests {} and {})", witness.digest, finished.outcome.digest);
+        return Err(replay_error(witness, why));
     };
     let chain = explain::reason(finished, reason);
     let about = format!("{} (scenario {})", reason.message, plan.name);
     Ok(Counterexample {
         scenario: scenario_file_text(&about, minimizer),
-        seed: minimizer.seed(),
+        seed: witness.seed,
         faults: minimizer.injected_fault_count(),
         law: reason.law.clone(),
         at_s: reason.at_s,
@@ -230,8 +227,8 @@ fn assemble_counterexample(
         runbook: finished.outcome.upgrade.runbook_line_of_violation(reason),
         chain,
         transcript: event_lines_around(finished, reason.at_s),
-        shrunk: minimizer.applied_simplifications().to_vec(),
-        tries: minimizer.run_count(),
+        shrunk: minimizer.applied_steps.clone(),
+        tries: minimizer.run_count,
         digest: finished.outcome.digest.clone(),
         plans_own: original_failure,
     })
@@ -243,37 +240,24 @@ fn scenario_file_text(description: &str, minimizer: &Minimizer<'_>) -> String {
     for line in crate::config::escaped(description).split('\n') {
         text.push_str(&format!("# {line}\n"));
     }
-    text.push_str(&format!("# To replay it, pass this file to `rollproof run` with --seed {}.\n\n", minimizer.seed()));
-    text.push_str(&document(minimizer.current_scenario_table()));
+    let seed = minimizer.original.seed;
+    text.push_str(&format!("# To replay it, pass this file to `rollproof run` with --seed {seed}.\n\n"));
+    text.push_str(&document(&minimizer.table));
     text
 }
 
 /// The trace events around `time_secs`, without the frequent ones such as kube-proxy syncs and probe results.
 fn event_lines_around(finished: &FinishedRun, time_secs: f64) -> Vec<String> {
     let Some(trace) = &finished.trace else { return Vec::new() };
-    let line = |place: usize| {
-        let record = &trace.records[place];
-        format!("{} {}", record.at, tell::fact(&record.fact, &trace.names))
-    };
-    let (before, after): (Vec<usize>, Vec<usize>) = transcript_record_indices(trace)
-        .into_iter()
-        .partition(|place| trace.records[*place].at.secs_f64() <= time_secs);
-    let from = before.len().saturating_sub(TRANSCRIPT_LINES_BEFORE_AND_AFTER.0);
-    before[from..]
-        .iter()
-        .chain(after.iter().take(TRANSCRIPT_LINES_BEFORE_AND_AFTER.1))
-        .map(|place| line(*place))
-        .collect_vec()
-}
-
-fn transcript_record_indices(trace: &Trace) -> Vec<usize> {
-    use crate::world::messages::fact::Fact;
-    let tells = |place: &usize| {
-        let fact = &trace.records[*place].fact;
-        !matches!(
+    let is_frequent = |fact: &Fact| {
+        matches!(
             fact,
             Fact::RulesProgrammed { .. } | Fact::Probed { .. } | Fact::Exposed { .. } | Fact::ApiFailed { .. }
         )
     };
-    (0..trace.records.len()).filter(tells).collect_vec()
+    let records = trace.records.iter().filter(|record| !is_frequent(&record.fact));
+    let (before, after): (Vec<&Record>, Vec<&Record>) = records.partition(|record| record.at.secs_f64() <= time_secs);
+    let before = &before[before.len().saturating_sub(TRACE_LINES_BEFORE_VIOLATION)..];
+    let shown = before.iter().chain(after.iter().take(TRACE_LINES_AFTER_VIOLATION));
+    shown.map(|record| format!("{} {}", record.at, tell::fact(&record.fact, &trace.names))).collect_vec()
 }

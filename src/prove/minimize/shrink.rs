@@ -47,28 +47,22 @@ const FAULT_KINDS_BY_BLAST_RADIUS: [&str; 12] = [
 /// The failing run that minimization starts from.
 pub(crate) struct FailingRun<'a> {
     pub(crate) name: &'a str,
-    /// The scenario, including the faults that the proof injected.
-    pub(crate) table: Table,
+
     /// The custom invariants, strategies and fault kinds, which are not in the TOML table.
     pub(crate) extensions: &'a Extensions,
     pub(crate) seed: u64,
     pub(crate) invariant: &'a str,
-    /// The number of faults that the scenario had before the proof added its own.
+    /// The number of faults in the original scenario. They precede the proof's faults and are never changed.
     pub(crate) scenario_faults: usize,
 }
 
 pub(crate) struct Minimizer<'s> {
-    name: String,
-    table: Table,
-    /// The custom invariants, strategies and fault kinds, which are not in the TOML table.
-    extensions: Extensions,
-    seed: u64,
-    invariant: String,
-    /// The number of faults in the original scenario. They precede the proof's faults and are never changed.
-    scenario_fault_count: usize,
-    run_count: u64,
+    pub(super) original: FailingRun<'s>,
+    /// The smallest failing scenario so far, including the faults that the proof injected.
+    pub(super) table: Table,
+    pub(super) run_count: u64,
     event_count: u64,
-    applied_steps: Vec<String>,
+    pub(super) applied_steps: Vec<String>,
     /// The number of applied minimization steps that were merged into an earlier step for the same key.
     merged_step_count: usize,
     /// The most common cause of lost requests in the original failing run, if it lost any.
@@ -84,14 +78,9 @@ pub(crate) struct Minimizer<'s> {
     stop: &'s AtomicBool,
 }
 
+/// The cause that lost the most requests, or the first by name if several tie.
 fn main_loss_cause(outcome: &Outcome) -> Option<String> {
-    let mut most: Option<(&String, u64)> = None;
-    for (cause, lost) in &outcome.requests.by_cause {
-        if most.is_none_or(|(_, least)| *lost > least) {
-            most = Some((cause, *lost));
-        }
-    }
-    most.map(|(cause, _)| cause.clone())
+    outcome.requests.by_cause.iter().rev().max_by_key(|(_, lost)| **lost).map(|(cause, _)| cause.clone())
 }
 
 /// The first and last line of a causal chain, normalized for comparison. Drops words with digits (names and times) and
@@ -107,18 +96,15 @@ fn normalized_causal_chain_ends(chain: &[String]) -> Option<[String; 2]> {
 
 impl<'s> Minimizer<'s> {
     pub(crate) fn new(
-        run: FailingRun<'_>,
+        original: FailingRun<'s>,
+        table: Table,
         classifier: Option<&'s HarmClassifier>,
         fault_free_objective: Value,
         stop: &'s AtomicBool,
     ) -> Minimizer<'s> {
         Minimizer {
-            name: run.name.to_owned(),
-            table: run.table,
-            extensions: run.extensions.clone(),
-            seed: run.seed,
-            invariant: run.invariant.to_owned(),
-            scenario_fault_count: run.scenario_faults,
+            original,
+            table,
             run_count: 0,
             event_count: 0,
             applied_steps: Vec::new(),
@@ -135,28 +121,12 @@ impl<'s> Minimizer<'s> {
 
     /// Parses a table as a scenario, with the custom extensions.
     pub(crate) fn parse_scenario(&self, table: &Table) -> Result<Scenario, ScenarioError> {
-        scenario::from_table(&self.name, table.clone(), &self.extensions)
-    }
-
-    pub(crate) const fn current_scenario_table(&self) -> &Table {
-        &self.table
-    }
-
-    pub(crate) const fn seed(&self) -> u64 {
-        self.seed
-    }
-
-    pub(crate) fn applied_simplifications(&self) -> &[String] {
-        &self.applied_steps
-    }
-
-    pub(crate) const fn run_count(&self) -> u64 {
-        self.run_count
+        scenario::from_table(self.original.name, table.clone(), self.original.extensions)
     }
 
     /// The number of faults that the proof injected and that are still present.
     pub(crate) fn injected_fault_count(&self) -> usize {
-        edit::child_paths(&self.table, &key_path(&["fault"])).len() - self.scenario_fault_count
+        edit::child_paths(&self.table, &key_path(&["fault"])).len() - self.original.scenario_faults
     }
 
     fn is_run_budget_spent(&self) -> bool {
@@ -190,13 +160,16 @@ impl<'s> Minimizer<'s> {
 
     /// The violation of the invariant being minimized, if the outcome has one.
     fn target_invariant_violation<'o>(&self, outcome: &'o Outcome) -> Option<&'o Reason> {
-        outcome.reasons.iter().find(|reason| outcome.verdict == Verdict::Refuted && reason.law == self.invariant)
+        outcome
+            .reasons
+            .iter()
+            .find(|reason| outcome.verdict == Verdict::Refuted && reason.law == self.original.invariant)
     }
 
     /// Whether the smaller scenario's causal chain starts and ends like that of the original failing run.
     fn has_same_causal_chain(&mut self, table: &Table) -> Result<bool, SearchFailure> {
         let Ok(plan) = self.parse_scenario(table) else { return Ok(false) };
-        let finished = run_seed(&plan, self.seed, true, self.stop)?;
+        let finished = run_seed(&plan, self.original.seed, true, self.stop)?;
         self.event_count += finished.outcome.events;
         Ok(normalized_causal_chain_ends(&self.causal_chain(&finished)) == self.causal_chain_ends)
     }
@@ -204,7 +177,7 @@ impl<'s> Minimizer<'s> {
     /// Whether the smaller scenario meets the fault-free pass criteria once the injected faults are removed.
     fn holds_without_faults(&mut self, table: &Table) -> Result<bool, SearchFailure> {
         let mut calm = table.clone();
-        for fault in edit::child_paths(table, &key_path(&["fault"])).iter().skip(self.scenario_fault_count).rev() {
+        for fault in edit::child_paths(table, &key_path(&["fault"])).iter().skip(self.original.scenario_faults).rev() {
             edit::remove_value_at_path(&mut calm, fault);
         }
         edit::set_key(&mut calm, "objective", self.fault_free_objective.clone());
@@ -219,19 +192,19 @@ impl<'s> Minimizer<'s> {
             let injection = outcome.impact.fault_injections.iter().find(|(fault, _)| fault.index() == index);
             injection.map_or(Time::ZERO, |(_, at)| *at)
         };
-        let own = self.scenario_fault_count + plan.runbook().map_or(0, |runbook| runbook.faults.len());
+        let own = self.original.scenario_faults + plan.runbook().map_or(0, |runbook| runbook.faults.len());
         let faults =
             plan.faults.iter().enumerate().skip(own).map(|(index, fault)| (fault, injected(index))).collect_vec();
         let mut outcome = outcome.clone();
         let classifier = classifier.for_minimized_scenario(&plan);
-        catch_run_failure(self.seed, Vec::new, || classifier.classify(&mut outcome, &faults, self.stop))?;
+        catch_run_failure(self.original.seed, Vec::new, || classifier.classify(&mut outcome, &faults, self.stop))?;
         Ok(self.violates_target_invariant(&outcome))
     }
 
     /// Whether the main loss cause equals that of the original run. Always true for invariants that are not about
     /// requests.
     fn has_same_loss_cause(&self, outcome: &Outcome) -> bool {
-        !matches!(self.invariant.as_str(), laws::NO_LOSS | laws::NO_EXPOSURE)
+        !matches!(self.original.invariant, laws::NO_LOSS | laws::NO_EXPOSURE)
             || self.main_loss_cause.is_none()
             || main_loss_cause(outcome) == self.main_loss_cause
     }
@@ -243,7 +216,7 @@ impl<'s> Minimizer<'s> {
         }
         self.run_count += 1;
         let Ok(plan) = self.parse_scenario(table) else { return Ok(None) };
-        match run_seed(&plan, self.seed, false, self.stop) {
+        match run_seed(&plan, self.original.seed, false, self.stop) {
             Ok(finished) => {
                 self.event_count += finished.outcome.events;
                 Ok(Some(finished.outcome))
@@ -267,7 +240,7 @@ impl<'s> Minimizer<'s> {
     /// Whether every injected fault is necessary: if any one fault is removed, the invariant holds.
     fn needs_every_fault(&mut self, table: &Table) -> Result<bool, SearchFailure> {
         let faults = edit::child_paths(table, &key_path(&["fault"]));
-        for fault in &faults[self.scenario_fault_count.min(faults.len())..] {
+        for fault in &faults[self.original.scenario_faults.min(faults.len())..] {
             let mut without = table.clone();
             edit::remove_value_at_path(&mut without, fault);
             let outcome = self.simulate_smaller(&without)?;
@@ -332,8 +305,8 @@ impl<'s> Minimizer<'s> {
     }
 
     fn remove_faults(&mut self) -> Result<(), SearchFailure> {
-        let mut index = self.scenario_fault_count;
-        while self.injected_fault_count() > 0 && index < self.scenario_fault_count + self.injected_fault_count() {
+        let mut index = self.original.scenario_faults;
+        while index < self.original.scenario_faults + self.injected_fault_count() {
             let mut table = self.table.clone();
             edit::remove_value_at_path(&mut table, &[key_path(&["fault"]), vec![PathSegment::Index(index)]].concat());
             // Do not call `adopt_if_still_failing`: it requires every remaining fault to be necessary, and more
@@ -353,7 +326,7 @@ impl<'s> Minimizer<'s> {
 
     /// The table paths of the faults that the proof injected.
     fn injected_fault_paths(&self) -> Vec<Vec<PathSegment>> {
-        edit::child_paths(&self.table, &key_path(&["fault"])).split_off(self.scenario_fault_count)
+        edit::child_paths(&self.table, &key_path(&["fault"])).split_off(self.original.scenario_faults)
     }
 
     fn simplify_faults(&mut self) -> Result<(), SearchFailure> {
@@ -363,11 +336,7 @@ impl<'s> Minimizer<'s> {
             if !CATALOG.iter().any(|known| known.entry.name == kind) {
                 continue;
             }
-            let rank = FAULT_KINDS_BY_BLAST_RADIUS
-                .iter()
-                .position(|simpler| *simpler == kind)
-                .unwrap_or(FAULT_KINDS_BY_BLAST_RADIUS.len());
-            for simpler in &FAULT_KINDS_BY_BLAST_RADIUS[..rank] {
+            for simpler in FAULT_KINDS_BY_BLAST_RADIUS.into_iter().take_while(|simpler| *simpler != kind) {
                 let mut table = self.table.clone();
                 edit::set_key_at_path(&mut table, &fault, "kind", edit::string_value(simpler));
                 if self.adopt_if_still_failing(table, format!("{simpler} instead of {kind}"))? {
@@ -398,12 +367,8 @@ impl<'s> Minimizer<'s> {
     }
 
     fn shrink_cluster(&mut self) -> Result<(), SearchFailure> {
-        for path in edit::child_paths(&self.table, &key_path(&["app"])).into_iter().rev() {
-            self.try_remove(&path)?;
-        }
-        for path in edit::child_paths(&self.table, &key_path(&["node_pool"])).into_iter().rev() {
-            self.try_remove(&path)?;
-        }
+        self.try_remove_children(&key_path(&["app"]))?;
+        self.try_remove_children(&key_path(&["node_pool"]))?;
         // Shrink node and replica counts only if a fault is injected. Without one, a smaller cluster, such as one with
         // a single replica, would fail for a trivial reason.
         if self.injected_fault_count() == 0 {
@@ -416,7 +381,7 @@ impl<'s> Minimizer<'s> {
             self.try_lower_count(&[app, key_path(&["replicas"])].concat())?;
         }
         // A quorum violation depends on the number of etcd members, so keep that number.
-        if self.invariant != laws::ETCD_QUORUM {
+        if self.original.invariant != laws::ETCD_QUORUM {
             self.try_lower_count(&key_path(&["cluster", "control_plane", "replicas"]))?;
         }
         Ok(())
@@ -425,9 +390,7 @@ impl<'s> Minimizer<'s> {
     fn shrink_request_load(&mut self) -> Result<(), SearchFailure> {
         for app in edit::child_paths(&self.table, &key_path(&["app"])) {
             let groups = [app, key_path(&["traffic"])].concat();
-            for path in edit::child_paths(&self.table, &groups).into_iter().rev() {
-                self.try_remove(&path)?;
-            }
+            self.try_remove_children(&groups)?;
             for group in edit::child_paths(&self.table, &groups) {
                 self.try_lower_count(&[group, key_path(&["rps"])].concat())?;
             }
@@ -435,10 +398,13 @@ impl<'s> Minimizer<'s> {
         Ok(())
     }
 
-    fn try_remove(&mut self, path: &[PathSegment]) -> Result<(), SearchFailure> {
-        let mut table = self.table.clone();
-        if edit::remove_value_at_path(&mut table, path) {
-            self.adopt_if_still_failing(table, format!("removed {}", edit::format_path(path)))?;
+    /// Tries to remove each entry of the table or array at `parent`, starting with the last.
+    fn try_remove_children(&mut self, parent: &[PathSegment]) -> Result<(), SearchFailure> {
+        for path in edit::child_paths(&self.table, parent).iter().rev() {
+            let mut table = self.table.clone();
+            if edit::remove_value_at_path(&mut table, path) {
+                self.adopt_if_still_failing(table, format!("removed {}", edit::format_path(path)))?;
+            }
         }
         Ok(())
     }
@@ -538,24 +504,17 @@ target = "workers-2"
 at = "workers-1:gate"
 "#;
 
-    fn new_minimizer(table: Table, stop: &AtomicBool) -> Minimizer<'_> {
-        let extensions = &Extensions::new();
-        let run =
-            FailingRun { name: "exposed", table, extensions, seed: 1, invariant: "no-exposure", scenario_faults: 0 };
-        Minimizer::new(run, None, edit::table_value(vec![]), stop)
-    }
-
-    fn scenario_table() -> Table {
-        scenario::parse("exposed.toml", NO_PRE_STOP_SCENARIO, &[], None)
-            .unwrap_or_else(|refused| panic!("{refused}"))
-            .table
+    fn new_minimizer<'s>(extensions: &'s Extensions, stop: &'s AtomicBool) -> Minimizer<'s> {
+        let table = scenario::parse("exposed.toml", NO_PRE_STOP_SCENARIO, &[], None).expect("it is valid").table;
+        let run = FailingRun { name: "exposed", extensions, seed: 1, invariant: "no-exposure", scenario_faults: 0 };
+        Minimizer::new(run, table, None, edit::table_value(vec![]), stop)
     }
 
     #[test]
     fn a_fault_is_unnecessary_if_the_invariant_also_fails_without_it() {
-        let stop = AtomicBool::new(false);
-        let table = scenario_table();
-        let mut minimizer = new_minimizer(table.clone(), &stop);
+        let (extensions, stop) = (Extensions::new(), AtomicBool::new(false));
+        let mut minimizer = new_minimizer(&extensions, &stop);
+        let table = minimizer.table.clone();
         let found = sim::run(&minimizer.parse_scenario(&table).expect("it is valid"), 1, RunOptions::default())
             .expect("it runs");
         assert!(minimizer.record_original_run(&found).is_some());
@@ -569,8 +528,8 @@ at = "workers-1:gate"
 
     #[test]
     fn minimization_stops_when_cancelled() {
-        let stop = AtomicBool::new(true);
-        let mut minimizer = new_minimizer(scenario_table(), &stop);
+        let (extensions, stop) = (Extensions::new(), AtomicBool::new(true));
+        let mut minimizer = new_minimizer(&extensions, &stop);
         assert!(matches!(minimizer.minimize(), Err(SearchFailure::Stopped)));
     }
 }

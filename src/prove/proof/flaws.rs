@@ -40,7 +40,7 @@ pub(crate) fn diagnose_each_fault_harm(
     flaws: &[Risk],
     stop: Option<&AtomicBool>,
 ) -> Result<Vec<Option<Problem>>, sim::RunError> {
-    let index = ScenarioIndex::new(plan);
+    let (index, run_options) = (ScenarioIndex::new(plan), RunOptions { stop, ..RunOptions::default() });
     let mut replayed = BTreeMap::new();
     let mut all = Vec::new();
     for flaw in flaws {
@@ -48,10 +48,7 @@ pub(crate) fn diagnose_each_fault_harm(
         if replayed.len() < MAX_RUNS_TO_DIAGNOSE_FAULTS && !replayed.contains_key(&run) {
             let table = with_faults(&with_objective_for(plan, request, flaw.faults, &[]), run.1);
             let problems = match scenario::from_table(&plan.name, table, &plan.own) {
-                Ok(faulty) => diagnose_problems(
-                    &index,
-                    &sim::run(&faulty, run.0, RunOptions { stop, ..RunOptions::default() })?.outcome,
-                ),
+                Ok(faulty) => diagnose_problems(&index, &sim::run(&faulty, run.0, run_options)?.outcome),
                 Err(_) => Vec::new(),
             };
             replayed.insert(run, problems);
@@ -80,17 +77,15 @@ fn problem_behind_fault_harm(flaw: &Risk, problems: &[Problem], index: &Scenario
     let has = |causes: &[Cause]| problem.causes.iter().any(|cause| causes.contains(cause));
     // If the fault hits a control-plane node, which runs none of the workload's pods, then running pods can only have
     // become NotReady because their kubelets lost the API server.
-    let is_stranded = flaw.control_plane
+    let avoids_control_plane = |app| !index.plan.layout.node_group_allows_workload(&index.plan.spec, app, None);
+    let kubelets_lost_api = flaw.control_plane
         && problem.evidence.downtime.as_ref().is_some_and(WorkloadDowntime::pod_was_only_unready)
-        && problem
-            .subject
-            .workload()
-            .is_some_and(|app| !index.plan.layout.node_group_allows_workload(&index.plan.spec, app, None));
+        && problem.subject.workload().is_some_and(avoids_control_plane);
     let main = match example.measure {
         HarmMetric::Invariant if example.invariant == laws::ETCD_QUORUM => Some(Cause::NoSpareEtcdMember),
         HarmMetric::Invariant if example.invariant == laws::APP_QUORUM => Some(Cause::NoSpareAppMember),
         HarmMetric::Invariant => None,
-        _ if is_stranded => Some(Cause::KubeletsOnFailedApiServer),
+        _ if kubelets_lost_api => Some(Cause::KubeletsOnFailedApiServer),
         _ if has(&[Cause::SingleReplica, Cause::PdbBypassed]) => None,
         _ if flaw.control_plane && has(&[Cause::NoPreStop, Cause::ShortPreStop, Cause::ShortLameduck]) => {
             Some(Cause::SlowEndpointUpdate)
@@ -125,10 +120,8 @@ pub(crate) fn add_causes_and_fixes(
         quorum_fix: None,
     });
     for (rank, (flaw, problem)) in flaws.iter_mut().zip(problems).enumerate() {
-        let Some((problem, cause)) = problem.as_ref().and_then(|it| Some((it, it.causes.first()?.description())))
-        else {
-            continue;
-        };
+        let Some(problem) = problem else { continue };
+        let Some(cause) = problem.causes.first().map(|cause| cause.description()) else { continue };
         (flaw.cause, flaw.explanation) = (Some(cause.name), cause.explanation.to_owned());
         flaw.runbook = problem.runbook.as_ref().map(|blame| blame.line.clone());
         let fix = match tester.as_mut().filter(|_| rank < MAX_FAULT_HARMS_TO_FIX && flaw.faults == 1) {
@@ -174,14 +167,11 @@ impl FixTester<'_, '_> {
         let (mut changes, mut changed) = base.unwrap_or_else(|| (Vec::new(), self.scenario.clone()));
         for _ in 0..MAX_CHANGE_SETS_PER_FIX {
             let remedy = ScenarioIndex::new(&changed).remedy_for_causes(problem.subject.workload(), &problem.causes);
-            let Some(step) =
-                std::iter::once(remedy.best_practices).chain(remedy.alternatives).find(|it| !it.is_empty())
-            else {
-                break;
-            };
+            let mut candidates = std::iter::once(remedy.best_practices).chain(remedy.alternatives);
+            let Some(step) = candidates.find(|changes| !changes.is_empty()) else { break };
             changes.retain(|old| step.iter().all(|new| new.path() != old.path()));
             changes.extend(step);
-            let set = changes.iter().map(|change| format!("{}={}", change.path(), change.value)).collect_vec();
+            let set = changes.iter().map(SettingChange::set_argument).collect_vec();
             let Ok(plan) = scenario::parse_with(&self.scenario.name, &document, (&set, None), &self.scenario.own)
             else {
                 break;
@@ -193,22 +183,13 @@ impl FixTester<'_, '_> {
                 needs_sampling: flaw.needs_sampling,
             };
             if !self.remaining_risks_by_fix.contains_key(&key) {
-                if self.remaining_risks_by_fix.len() == MAX_CANDIDATE_FIXES {
+                let tested = self.remaining_risks_by_fix.len();
+                if tested == MAX_CANDIDATE_FIXES {
                     break;
                 }
-                (self.execution_options.progress)(
-                    progress::FIX_TEST_PROGRESS_LABEL,
-                    self.remaining_risks_by_fix.len() as u64,
-                    0,
-                );
+                (self.execution_options.progress)(progress::FIX_TEST_PROGRESS_LABEL, tested as u64, 0);
                 let ask = match flaw.needs_sampling {
-                    true => ProveOptions {
-                        faults: 1,
-                        kinds: vec![kind],
-                        statics: false,
-                        faults_per_hour: None,
-                        ..self.proof_options.clone()
-                    },
+                    true => ProveOptions { kinds: vec![kind], ..self.proof_options.for_nested_search() },
                     false => ProveOptions { laws: self.proof_options.laws.clone(), ..quick_proof_options(vec![kind]) },
                 };
                 let found = match run_nested_fault_search(&changed, &ask, self.execution_options) {

@@ -1,80 +1,20 @@
 //! The root causes that findings name, and for which there are remedies.
 
-/// Why a workload or the cluster has a problem.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Cause {
-    PdbAllowsNoEviction,
-    PdbOverlap,
-    PdbAwaitsPending,
-    PdbAwaitsReady,
-    DrainTimeout,
-    EmptyDir,
-    BarePod,
-    DoNotDisrupt,
-    WebhookDown,
-    EvictionDenied,
-    OperatorPdbLeader,
-    OperatorPdbWaits,
-    LastVolumeCopy,
-    ManualEviction,
-    SingleReplica,
-    NoPdb,
-    PdbBypassed,
-    AllPodsOnOneNode,
-    NotEvicted,
-    DaemonSetPod,
-    Recreate,
-    NotRecreated,
-    LocalVolume,
-    Unschedulable,
-    NeverReady,
-    NoPreStop,
-    ShortPreStop,
-    PreStopUsesUpGracePeriod,
-    SidecarStopsFirst,
-    CutConnections,
-    IgnoresSigterm,
-    NoReadinessProbe,
-    EarlyReadiness,
-    TransitNodeDown,
-    NoLoadBalancerTargets,
-    Overload,
-    DnsResolutionFailure,
-    ShortLameduck,
-    StaleDnsConntrack,
-    CachedAddresses,
-    L2AnnouncedWithoutPod,
-    L2MovesAfterPodExit,
-    L2EarlyFailback,
-    L2Failover,
-    BadVersion,
-    QuorumTooSmall,
-    QuorumUnprotected,
-    ReadyBeforeInSync,
-    LeaderChange,
-    NoSpareAppMember,
-    NoSpareReplica,
-    SlowEndpointUpdate,
-    KubeletsOnFailedApiServer,
-    SlowRecovery,
-    NoSpareEtcdMember,
-    QuorumLost,
-    VersionSkew,
-    ApiDown,
-    SubnetFull,
-    UpgradeStopped,
-    OtherInvariant,
-}
-
 /// The stable name of a root cause, and an explanation that reads correctly for one workload or several.
 pub(crate) struct CauseDescription {
     pub(crate) name: &'static str,
     pub(crate) explanation: &'static str,
 }
 
-/// Generates `Cause::description` from a table with one row per cause: variant, stable name and explanation.
-macro_rules! describe {
+/// Defines `Cause` and its `description` from a table with one row per cause: variant, stable name and explanation.
+macro_rules! causes {
     ($($cause:ident $name:literal $explanation:literal)*) => {
+        /// Why a workload or the cluster has a problem.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub(crate) enum Cause {
+            $($cause,)*
+        }
+
         impl Cause {
             pub(crate) const fn description(self) -> CauseDescription {
                 match self {
@@ -85,7 +25,7 @@ macro_rules! describe {
     };
 }
 
-describe! {
+causes! {
     PdbAllowsNoEviction "pdb-allows-none" "The PodDisruptionBudget allows no eviction, even when all pods are Ready."
     PdbOverlap "pdb-overlap" "The Eviction API rejects a pod that more than one PodDisruptionBudget selects."
     PdbAwaitsPending "pdb-awaits-pending" "The PodDisruptionBudget waits for a pod that cannot be scheduled."

@@ -29,6 +29,11 @@ impl SettingChange {
         format!("{}.{}", self.table, self.setting.key)
     }
 
+    /// The change as the argument of `--set`.
+    pub(crate) fn set_argument(&self) -> String {
+        format!("{}={}", self.path(), self.value)
+    }
+
     /// The name of the workload that the change applies to, if it applies to only one.
     pub(crate) fn workload(&self) -> Option<&str> {
         self.table.strip_prefix("app.")

@@ -99,13 +99,9 @@ impl StrategyGoal {
 
 impl ScenarioIndex<'_> {
     pub(super) fn cluster_wide_remedy(&self, cause: Cause) -> Remedy {
-        let plane = &self.plan.spec.control_plane;
-        let three = (plane.replicas < CONTROL_PLANE_NODES_MIN && !plane.managed).then(|| {
-            change::CONTROL_PLANE_NODES_SETTING.change_to("cluster", CONTROL_PLANE_NODES_MIN, "3 control-plane nodes")
-        });
         let control_plane = |manual: &str| {
             Remedy::manual(manual)
-                .with_standard_changes(three.clone())
+                .with_standard_changes(self.control_plane_size_change(CONTROL_PLANE_NODES_MIN))
                 .with_standard_changes(self.strategy_changes_toward(StrategyGoal::OneControlPlaneNodeAtATime))
         };
         match cause {
@@ -125,6 +121,13 @@ impl ScenarioIndex<'_> {
                 .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::IgnoreDaemonSets)),
             other => Remedy::manual(super::manual_fix(other)),
         }
+    }
+
+    /// Raises the control plane to this many nodes. `None` if it has that many already or is managed.
+    pub(super) fn control_plane_size_change(&self, nodes: u32) -> Option<SettingChange> {
+        let (plane, summary) = (&self.plan.spec.control_plane, format!("{nodes} control-plane nodes"));
+        (plane.replicas < nodes && !plane.managed)
+            .then(|| change::CONTROL_PLANE_NODES_SETTING.change_to("cluster", nodes, summary))
     }
 
     /// The suggested strategy settings for `purpose` that the strategy offers and the scenario does not have yet.

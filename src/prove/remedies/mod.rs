@@ -164,10 +164,9 @@ impl ScenarioIndex<'_> {
 
     /// The remedy for a workload whose pods find no node.
     fn capacity_remedy(&self, app: AppId) -> Remedy {
-        let changes =
-            self.strategy_changes_toward(StrategyGoal::Surge).into_iter().chain(self.grow_node_pool_change(Some(app)));
         Remedy::manual("add node capacity or quota, or relax the pods' scheduling constraints")
-            .with_each_as_alternative(changes)
+            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::Surge))
+            .with_alternative(self.grow_node_pool_change(Some(app)))
     }
 
     fn colocated_pods_remedy(&self, app: AppId) -> Remedy {
@@ -187,11 +186,8 @@ impl ScenarioIndex<'_> {
         Remedy::manual("drain nodes through the Eviction API, and give replacement pods time and capacity")
             .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::UseEvictionApi))
             .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::LongerDrainTimeout))
-            .with_each_as_alternative(
-                self.strategy_changes_toward(StrategyGoal::Surge)
-                    .into_iter()
-                    .chain(self.grow_node_pool_change(Some(app))),
-            )
+            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::Surge))
+            .with_alternative(self.grow_node_pool_change(Some(app)))
     }
 
     fn undrained_node_remedy(&self) -> Remedy {

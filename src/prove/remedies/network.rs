@@ -2,9 +2,9 @@
 
 use super::change::{self, SettingChange};
 use super::cluster::StrategyGoal;
-use super::workload::{PRE_STOP_SLEEP_MARGIN_S, format_seconds_with_a_or_an, seconds_rounded_up};
+use super::workload::{PRE_STOP_SLEEP_MARGIN_S, seconds_rounded_up};
 use super::{Cause, Remedy, ScenarioIndex};
-use crate::base::{Collect, Span};
+use crate::base::Span;
 use crate::observe::harm::RequestFailureSymptom;
 use crate::world::ids::AppId;
 use crate::world::spec::{ExternalPolicy, L2Announcement};
@@ -58,12 +58,10 @@ impl ScenarioIndex<'_> {
         }
         let follows_endpoints =
             self.vip_announcement(app)?.requires_local_endpoint && self.has_local_traffic_policy(app);
+        let fails_at_node = symptom == RequestFailureSymptom::NodeOrLoadBalancer;
         [
-            (
-                symptom == RequestFailureSymptom::NodeOrLoadBalancer && self.can_podless_node_announce_vip(app),
-                Cause::L2AnnouncedWithoutPod,
-            ),
-            (symptom == RequestFailureSymptom::NodeOrLoadBalancer, Cause::L2Failover),
+            (fails_at_node && self.can_podless_node_announce_vip(app), Cause::L2AnnouncedWithoutPod),
+            (fails_at_node, Cause::L2Failover),
             (symptom == RequestFailureSymptom::NoHealthyTargets, Cause::L2EarlyFailback),
             (is_early_exit && follows_endpoints && !spec.is_daemon(), Cause::L2MovesAfterPodExit),
         ]
@@ -77,17 +75,13 @@ impl ScenarioIndex<'_> {
         if self.plan.layout.network.lameduck_duration(app) >= Span::secs(seconds) {
             return Vec::new();
         }
-        let timed = |setting, seconds: u64, noun| {
-            let summary = format!("{} {noun}", format_seconds_with_a_or_an(seconds));
-            self.workload_change(app, setting, format!("\"{seconds}s\""), summary)
-        };
+
         let grace = seconds_rounded_up(self.app(app).pre_stop) + seconds + LAMEDUCK_MIN_S;
-        let longer_grace = (self.app(app).grace < Span::secs(grace))
-            .then(|| timed(change::GRACE_PERIOD_SETTING, grace, "grace period"));
-        [timed(change::COREDNS_LAMEDUCK_SETTING, seconds, "lameduck period")]
-            .into_iter()
-            .chain(longer_grace)
-            .collect_vec()
+        let mut changes = vec![self.duration_change(app, change::COREDNS_LAMEDUCK_SETTING, seconds, "lameduck period")];
+        if self.app(app).grace < Span::secs(grace) {
+            changes.push(self.duration_change(app, change::GRACE_PERIOD_SETTING, grace, "grace period"));
+        }
+        changes
     }
 
     /// The remedy for a DNS pod that exits while kube-proxy still routes queries to it.
@@ -111,12 +105,8 @@ impl ScenarioIndex<'_> {
         let seconds = seconds_rounded_up(DNS_PROBE_PERIOD);
         let summary = format!("periodSeconds: {seconds} in the readiness probe");
         let period = self.workload_change(app, change::READINESS_PERIOD_SETTING, format!("\"{seconds}s\""), summary);
-        let threshold = self.workload_change(
-            app,
-            change::READINESS_FAILURE_THRESHOLD_SETTING,
-            1,
-            "failureThreshold: 1 in the readiness probe",
-        );
+        let summary = "failureThreshold: 1 in the readiness probe";
+        let threshold = self.workload_change(app, change::READINESS_FAILURE_THRESHOLD_SETTING, 1, summary);
         remedy
             .with_standard_changes((probe.period > DNS_PROBE_PERIOD).then_some(period))
             .with_standard_changes((probe.failures > 1).then_some(threshold))
@@ -146,10 +136,9 @@ impl ScenarioIndex<'_> {
     pub(super) fn early_vip_return_remedy(&self, app: AppId) -> Remedy {
         let summary = "a speaker that waits for the pod network (MetalLB 0.13.10 or later)";
         let is_early = self.vip_announcement(app).is_some_and(|announcement| !announcement.waits_for_network);
+        let waiting_speaker = self.workload_change(app, change::VIP_WAITS_FOR_NETWORK_SETTING, true, summary);
         Remedy::manual("keep a speaker running on at least one other node that has a pod network")
-            .with_standard_changes(
-                is_early.then(|| self.workload_change(app, change::VIP_WAITS_FOR_NETWORK_SETTING, true, summary)),
-            )
+            .with_standard_changes(is_early.then_some(waiting_speaker))
     }
 
     /// The remedy for the requests that are lost whenever a Service's virtual IP moves to another node.

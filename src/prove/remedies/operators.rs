@@ -2,6 +2,7 @@
 
 use super::change::{self, SettingChange, TunableSetting};
 use super::cluster::StrategyGoal;
+use super::workload::seconds_rounded_up;
 use super::{Cause, Remedy, ScenarioIndex};
 use crate::base::{Collect, Span};
 use crate::world::ids::AppId;
@@ -20,9 +21,7 @@ const MIN_REPLICATED_APP_MEMBERS: u32 = 3;
 
 /// A delay that safely outlasts `time`, in seconds and rounded up to a multiple of 10.
 fn delay_secs_safely_exceeding(time: Span) -> u64 {
-    (time.as_nanos().div_ceil(Span::secs(1).as_nanos()) * SUGGESTED_DELAY_SAFETY_FACTOR)
-        .max(MIN_SUGGESTED_DELAY_S)
-        .next_multiple_of(10)
+    (seconds_rounded_up(time) * SUGGESTED_DELAY_SAFETY_FACTOR).max(MIN_SUGGESTED_DELAY_S).next_multiple_of(10)
 }
 
 impl<'p> ScenarioIndex<'p> {
@@ -63,15 +62,11 @@ impl<'p> ScenarioIndex<'p> {
             return self.denied_eviction_remedy(app);
         };
         if cause == Cause::OperatorPdbLeader {
-            let no_pdb = "no PodDisruptionBudget from the operator, at the price of an outage";
+            let summary = "no PodDisruptionBudget from the operator, at the price of an outage";
+            let no_pdb = self.workload_change(application.app, change::OPERATOR_PDB_SETTING, "\"none\"", summary);
             Remedy::manual("run a second member that can take over, or turn off the operator's PodDisruptionBudgets")
                 .with_standard_changes([self.workload_change(app, change::REPLICAS_SETTING, 2, "2 replicas")])
-                .with_alternative([self.workload_change(
-                    application.app,
-                    change::OPERATOR_PDB_SETTING,
-                    "\"none\"",
-                    no_pdb,
-                )])
+                .with_alternative([no_pdb])
         } else if cause == Cause::LastVolumeCopy {
             self.last_volume_copy_remedy(application).with_each_as_alternative(patience())
         } else if cause == Cause::QuorumTooSmall {
@@ -96,23 +91,14 @@ impl<'p> ScenarioIndex<'p> {
 
     fn last_volume_copy_remedy(&self, application: &ReplicatedApp) -> Remedy {
         let (app, copies) = (application.app, application.data_copy_count(&self.plan.spec));
-        let more = self.workload_change(
-            app,
-            change::DATA_COPIES_SETTING,
-            MIN_REPLICATED_APP_MEMBERS,
-            format!("{MIN_REPLICATED_APP_MEMBERS} copies of each volume"),
-        );
-        let moves = self.workload_change(
-            app,
-            change::LAST_VOLUME_COPY_POLICY_SETTING,
-            "\"move\"",
-            "moving only the last copy off a node",
-        );
+        let summary = format!("{MIN_REPLICATED_APP_MEMBERS} copies of each volume");
+        let more = self.workload_change(app, change::DATA_COPIES_SETTING, MIN_REPLICATED_APP_MEMBERS, summary);
+        let summary = "moving only the last copy off a node";
+        let moves = self.workload_change(app, change::LAST_VOLUME_COPY_POLICY_SETTING, "\"move\"", summary);
+        let already_moves = application.pdb == OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Move);
         Remedy::manual("keep a healthy copy of each volume on a node that is not being drained")
             .with_standard_changes((copies < 2).then_some(more))
-            .with_alternative(
-                (application.pdb != OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Move)).then_some(moves),
-            )
+            .with_alternative((!already_moves).then_some(moves))
             .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
     }
 
@@ -122,24 +108,16 @@ impl<'p> ScenarioIndex<'p> {
         let lacks_copies =
             application.max_out_of_sync_data_copies(spec) == Some(0) || application.node_storage.is_some();
         let more_copies = (lacks_copies && application.replication_factor.is_some_and(|old| old < copies)).then(|| {
-            self.workload_change(
-                application.app,
-                change::DATA_COPIES_SETTING,
-                copies,
-                format!("{copies} copies of the data"),
-            )
+            let summary = format!("{copies} copies of the data");
+            self.workload_change(application.app, change::DATA_COPIES_SETTING, copies, summary)
         });
         // Suggest more replicas only if an operator manages the membership: new pods of a plain StatefulSet may not
         // join.
-        let grow = |workloads: &[AppId], members: u32| match *workloads {
-            [app]
-                if self.managing_custom_resource(app).is_some()
-                    && self.app(app).replicas < members
-                    && !self.app(app).is_daemon() =>
-            {
-                Some(self.workload_change(app, change::REPLICAS_SETTING, members, format!("{members} replicas")))
-            }
-            _ => None,
+        let grow = |workloads: &[AppId], members: u32| {
+            let [app] = *workloads else { return None };
+            let is_too_small = self.app(app).replicas < members && !self.app(app).is_daemon();
+            (is_too_small && self.managing_custom_resource(app).is_some())
+                .then(|| self.workload_change(app, change::REPLICAS_SETTING, members, format!("{members} replicas")))
         };
         Remedy::manual("run enough members and copies that one can be down, usually three")
             .with_standard_changes(more_copies)
@@ -151,12 +129,8 @@ impl<'p> ScenarioIndex<'p> {
         let app = application.app;
         let allows_several = self.pdbs(app).iter().all(|pdb| self.plan.spec.evictions_allowed(pdb) > 1);
         let own = match *self.pdbs(app) {
-            [] if application.workloads().count() == 1 => {
-                Some(self.inline_pdb_change(app, None, "a PodDisruptionBudget"))
-            }
-            [own] if self.is_inline_workload_pdb(app, own) => {
-                Some(self.inline_pdb_change(app, Some(own), "maxUnavailable: 1 in the PodDisruptionBudget"))
-            }
+            [] if application.workloads().count() == 1 => Some(self.inline_pdb_change(app, None)),
+            [own] if self.is_inline_workload_pdb(app, own) => Some(self.inline_pdb_change(app, Some(own))),
             _ => None,
         };
         Remedy::manual("select all members with one PodDisruptionBudget that has maxUnavailable: 1")
@@ -170,15 +144,11 @@ impl<'p> ScenarioIndex<'p> {
         let seconds =
             delay_secs_safely_exceeding(worst_case_time(&application.catch_up_time) + worst_case_time(&spec.start_up));
         let summary = format!("a readiness delay of {seconds} s, longer than the catch-up");
-        match spec.readiness {
-            Some(_) => self.workload_change(app, change::READINESS_DELAY_SETTING, format!("\"{seconds}s\""), summary),
-            None => self.workload_change(
-                app,
-                change::READINESS_PROBE_SETTING,
-                format!("{{ initial_delay = \"{seconds}s\" }}"),
-                summary,
-            ),
-        }
+        let (setting, value) = match spec.readiness {
+            Some(_) => (change::READINESS_DELAY_SETTING, format!("\"{seconds}s\"")),
+            None => (change::READINESS_PROBE_SETTING, format!("{{ initial_delay = \"{seconds}s\" }}")),
+        };
+        self.workload_change(app, setting, value, summary)
     }
 
     fn longer_client_retry_change(&self, application: &ReplicatedApp) -> Option<SettingChange> {
@@ -201,11 +171,8 @@ impl<'p> ScenarioIndex<'p> {
             let field =
                 if hook.admit_setting.is_empty() { String::new() } else { format!(" ({})", hook.admit_setting) };
             let summary = format!("a webhook that admits evictions{field}");
-            Some(change::EVICTION_RESPONSE_SETTING.change_to(
-                &format!("webhook.{}", webhook.name),
-                "\"allow\"",
-                summary,
-            ))
+            let table = format!("webhook.{}", webhook.name);
+            Some(change::EVICTION_RESPONSE_SETTING.change_to(&table, "\"allow\"", summary))
         });
         Remedy::manual("make the webhook admit evictions, or use an upgrade tool that retries a denied eviction")
             .with_alternative(changes)
@@ -242,10 +209,7 @@ impl<'p> ScenarioIndex<'p> {
         let Some(resource) = self.managing_custom_resource(changed).filter(|_| is_own) else { return Some(change) };
         let field = resource.fields.get(if is_pdb { change::PDB_SETTING.key } else { change.setting.key })?;
         let summary = format!("{} ({})", change.summary, resource.describe_field(field));
-        Some(SettingChange {
-            setting: TunableSetting { manifest_field: change::CUSTOM_RESOURCE_FIELD_PLACEHOLDER, ..change.setting },
-            summary,
-            ..change
-        })
+        let setting = TunableSetting { manifest_field: change::CUSTOM_RESOURCE_FIELD_PLACEHOLDER, ..change.setting };
+        Some(SettingChange { setting, summary, ..change })
     }
 }

@@ -24,11 +24,12 @@ pub(crate) struct ScenarioIndex<'p> {
 
 impl<'p> ScenarioIndex<'p> {
     pub(crate) fn new(plan: &'p Scenario) -> ScenarioIndex<'p> {
-        let mut budgets: IdVec<AppId, Vec<&PdbSpec>> = plan.spec.apps.iter().map(|_| Vec::new()).collect();
+        let mut pdbs: IdVec<AppId, Vec<&PdbSpec>> = plan.spec.apps.iter().map(|_| Vec::new()).collect();
         for budget in &plan.spec.budgets {
-            budget.apps.iter().for_each(|app| budgets[*app].push(budget));
+            budget.apps.iter().for_each(|app| pdbs[*app].push(budget));
         }
-        let served = plan.spec.groups.iter().flat_map(|group| [Some(group.app), group.via]).flatten().collect_set();
+        let workloads_with_clients =
+            plan.spec.groups.iter().flat_map(|group| [Some(group.app), group.via]).flatten().collect_set();
         let unknown = |topic: AssumptionTopic| {
             let entries = plan.assumed.iter().filter(|assumed| assumed.topic == topic);
             entries.flat_map(|assumed| &assumed.applies_to).map(String::as_str).collect_set()
@@ -40,14 +41,7 @@ impl<'p> ScenarioIndex<'p> {
             let longest = address_caches.entry(plan.spec.groups[group].app).or_insert(cache.interval);
             *longest = cache.interval.max(*longest);
         }
-        ScenarioIndex {
-            plan,
-            pdbs: budgets,
-            workloads_with_clients: served,
-            address_caches,
-            unknown_start_up,
-            unknown_sigterm,
-        }
+        ScenarioIndex { plan, pdbs, workloads_with_clients, address_caches, unknown_start_up, unknown_sigterm }
     }
 
     pub(crate) fn app(&self, app: AppId) -> &'p AppSpec {

@@ -20,7 +20,7 @@ impl ScenarioIndex<'_> {
     pub(super) fn etcd_tolerance_remedy(&self) -> Remedy {
         let manual = "upgrade one control-plane node at a time, and check that all etcd members are healthy first";
         Remedy::manual(manual)
-            .with_standard_changes(self.five_control_planes_change())
+            .with_standard_changes(self.control_plane_size_change(FAULT_TOLERANT_ETCD_SIZE))
             .with_standard_changes(self.strategy_changes_toward(StrategyGoal::OneControlPlaneNodeAtATime))
     }
 
@@ -42,13 +42,13 @@ impl ScenarioIndex<'_> {
         let next = PRE_STOP_SLEEPS_TO_TRY_S.into_iter().find(|seconds| Span::secs(*seconds) > self.app(app).pre_stop);
         Remedy::manual("make the API load balancer close connections to unhealthy API servers, and retry in clients")
             .with_standard_changes(next.into_iter().flat_map(|seconds| self.pre_stop_changes(app, seconds)))
-            .with_alternative(self.five_control_planes_change())
+            .with_alternative(self.control_plane_size_change(FAULT_TOLERANT_ETCD_SIZE))
     }
 
     /// The remedy for a fault from which the cluster recovers more slowly during the upgrade.
     pub(super) fn slow_recovery_remedy(&self, app: AppId) -> Remedy {
         Remedy::manual("keep the Kubernetes API available throughout the upgrade, and upgrade fewer nodes at a time")
-            .with_alternative(self.five_control_planes_change())
+            .with_alternative(self.control_plane_size_change(FAULT_TOLERANT_ETCD_SIZE))
             .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneControlPlaneNodeAtATime))
             .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
             .with_alternative(self.one_more_replica_changes(app))
@@ -60,27 +60,13 @@ impl ScenarioIndex<'_> {
         if plane.managed {
             return Remedy::manual("none, because the provider runs the API load balancer. Retry in clients");
         }
-        let check = change::API_HEALTH_CHECK_SETTING.change_to(
-            "cluster",
-            "\"readyz\"",
-            "/readyz as the API load balancer's health check",
-        );
-        let cut = change::API_LOAD_BALANCER_ON_DOWN_SETTING.change_to(
-            "cluster",
-            "\"cut\"",
-            "closing connections to unhealthy API servers",
-        );
+        let summary = "/readyz as the API load balancer's health check";
+        let check = change::API_HEALTH_CHECK_SETTING.change_to("cluster", "\"readyz\"", summary);
+        let summary = "closing connections to unhealthy API servers";
+        let cut = change::API_LOAD_BALANCER_ON_DOWN_SETTING.change_to("cluster", "\"cut\"", summary);
         Remedy::manual("make the API load balancer check /readyz often, and close connections to unhealthy API servers")
             .with_standard_changes((plane.load_balancer.check != HealthCheck::Readyz).then_some(check))
             .with_standard_changes((plane.load_balancer.on_down == OnDown::Keep).then_some(cut))
-    }
-
-    /// Raises the control plane to five nodes. `None` if it has that many already or is managed.
-    fn five_control_planes_change(&self) -> Option<SettingChange> {
-        let plane = &self.plan.spec.control_plane;
-        (plane.replicas < FAULT_TOLERANT_ETCD_SIZE && !plane.managed).then(|| {
-            change::CONTROL_PLANE_NODES_SETTING.change_to("cluster", FAULT_TOLERANT_ETCD_SIZE, "5 control-plane nodes")
-        })
     }
 
     fn zone_spread_change(&self, app: AppId) -> Option<SettingChange> {

@@ -31,12 +31,6 @@ pub(super) fn seconds_rounded_up(span: Span) -> u64 {
     span.as_nanos().div_ceil(Span::secs(1).as_nanos())
 }
 
-/// A duration with its indefinite article, such as `a 60 s` or `an 80 s`.
-pub(super) fn format_seconds_with_a_or_an(seconds: u64) -> String {
-    let starts_with_vowel = matches!(seconds, 8 | 11 | 18 | 80..=89 | 800..=899);
-    format!("{} {seconds} s", if starts_with_vowel { "an" } else { "a" })
-}
-
 fn worst_case_span(dist: &Dist) -> Span {
     dist.max().unwrap_or_else(|| dist.quantile(WORST_CASE_QUANTILE))
 }
@@ -50,6 +44,18 @@ impl ScenarioIndex<'_> {
         summary: impl Into<String>,
     ) -> SettingChange {
         setting.change_to(&format!("app.{}", self.app(app).name), value, summary)
+    }
+
+    /// Sets one of the workload's durations. `noun` names it in the summary, such as `grace period`.
+    pub(super) fn duration_change(
+        &self,
+        app: AppId,
+        setting: TunableSetting,
+        seconds: u64,
+        noun: &str,
+    ) -> SettingChange {
+        let article = if matches!(seconds, 8 | 11 | 18 | 80..=89 | 800..=899) { "an" } else { "a" };
+        self.workload_change(app, setting, format!("\"{seconds}s\""), format!("{article} {seconds} s {noun}"))
     }
 
     /// Whether the problem follows from the workload's design, so that no setting can remove it.
@@ -112,12 +118,8 @@ impl ScenarioIndex<'_> {
         }
         changes.extend(self.readiness_probe_change(app));
         if self.is_start_up_time_assumed(app) && self.needs_startup_probe(app) && !spec.is_daemon() {
-            changes.push(self.workload_change(
-                app,
-                change::STARTUP_PROBE_SETTING,
-                STARTUP_PROBE_TOML,
-                "a startup probe",
-            ));
+            let summary = "a startup probe";
+            changes.push(self.workload_change(app, change::STARTUP_PROBE_SETTING, STARTUP_PROBE_TOML, summary));
         }
         changes
     }
@@ -128,14 +130,12 @@ impl ScenarioIndex<'_> {
         let mut changes = if fewest == 1 { self.scaling_changes(app, 2) } else { Vec::new() };
         let replicas = if changes.is_empty() { spec.replicas } else { spec.replicas.max(2) };
         let takes_pdb = replicas > 1 && spec.keeper == PodController::Controller && !spec.is_daemon();
+        let allows_none_or_all =
+            |pdb: &PdbSpec| !(1..replicas).contains(&pdb.disruptions_allowed_when_all_ready(replicas));
         match *self.pdbs(app) {
-            [] if takes_pdb => changes.push(self.inline_pdb_change(app, None, "a PodDisruptionBudget")),
-            [own]
-                if takes_pdb
-                    && self.is_inline_workload_pdb(app, own)
-                    && !(1..replicas).contains(&own.disruptions_allowed_when_all_ready(replicas)) =>
-            {
-                changes.push(self.inline_pdb_change(app, Some(own), "maxUnavailable: 1 in the PodDisruptionBudget"));
+            [] if takes_pdb => changes.push(self.inline_pdb_change(app, None)),
+            [own] if takes_pdb && self.is_inline_workload_pdb(app, own) && allows_none_or_all(own) => {
+                changes.push(self.inline_pdb_change(app, Some(own)));
             }
             _ => {}
         }
@@ -147,7 +147,9 @@ impl ScenarioIndex<'_> {
         budget.apps == [app] && budget.name == self.app(app).name
     }
 
-    pub(super) fn inline_pdb_change(&self, app: AppId, old: Option<&PdbSpec>, summary: &str) -> SettingChange {
+    pub(super) fn inline_pdb_change(&self, app: AppId, old: Option<&PdbSpec>) -> SettingChange {
+        let summary =
+            if old.is_some() { "maxUnavailable: 1 in the PodDisruptionBudget" } else { "a PodDisruptionBudget" };
         let value = match old.map(|budget| budget.unhealthy) {
             Some(UnhealthyEviction::AlwaysAllow) => "{ max_unavailable = 1, unhealthy_pod_eviction = \"AlwaysAllow\" }",
             Some(UnhealthyEviction::IfHealthyBudget) | None => "{ max_unavailable = 1 }",
@@ -163,10 +165,8 @@ impl ScenarioIndex<'_> {
             let summary = format!("maxUnavailable: 1 in PodDisruptionBudget {}", budget.name);
             change::SHARED_PDB_SETTING.change_to(&format!("budget.{}", budget.name), 1, summary)
         };
-        shared
-            .filter(|budget| spec.evictions_allowed(budget) != 1 && spec.pdb_has_expected_pod_count(budget))
-            .map(limit)
-            .collect_vec()
+        let limitable = shared.filter(|pdb| spec.evictions_allowed(pdb) != 1 && spec.pdb_has_expected_pod_count(pdb));
+        limitable.map(limit).collect_vec()
     }
 
     pub(super) fn blocking_pdb_remedy(&self, app: AppId) -> Remedy {
@@ -191,29 +191,18 @@ impl ScenarioIndex<'_> {
         if !self.can_add_replica(app) {
             return Vec::new();
         }
-        let count = self.workload_change(
-            app,
-            change::REPLICAS_SETTING,
-            replicas.max(spec.replicas),
-            format!("{replicas} replicas"),
-        );
+        let set = |setting, value: u32, summary: String| self.workload_change(app, setting, value, summary);
+        let count = set(change::REPLICAS_SETTING, replicas.max(spec.replicas), format!("{replicas} replicas"));
         let Some(hpa) = spec.hpa else { return vec![count] };
-        let min = self.workload_change(
-            app,
-            change::HPA_MIN_SETTING,
-            replicas,
-            format!("minReplicas: {replicas} in the autoscaler"),
-        );
-        let max = self.workload_change(app, change::HPA_MAX_SETTING, replicas, format!("maxReplicas: {replicas}"));
+        let min = set(change::HPA_MIN_SETTING, replicas, format!("minReplicas: {replicas} in the autoscaler"));
+        let max = set(change::HPA_MAX_SETTING, replicas, format!("maxReplicas: {replicas}"));
         let count = SettingChange { summary: String::new(), ..count };
         [count, min].into_iter().chain((hpa.max < replicas).then_some(max)).collect_vec()
     }
 
     pub(super) fn readiness_probe_change(&self, app: AppId) -> Option<SettingChange> {
-        self.app(app)
-            .readiness
-            .is_none()
-            .then(|| self.workload_change(app, change::READINESS_PROBE_SETTING, "{}", "a readiness probe"))
+        let lacks_probe = self.app(app).readiness.is_none();
+        lacks_probe.then(|| self.workload_change(app, change::READINESS_PROBE_SETTING, "{}", "a readiness probe"))
     }
 
     pub(super) fn node_spread_change(&self, app: AppId) -> Option<SettingChange> {
@@ -242,28 +231,23 @@ impl ScenarioIndex<'_> {
         let new = seconds.max(old);
         let needed_grace =
             new + grace.saturating_sub(old).clamp(*SHUTDOWN_TIME_RANGE_S.start(), *SHUTDOWN_TIME_RANGE_S.end());
-        let timed = |setting, seconds: u64, noun| {
-            self.workload_change(
-                app,
-                setting,
-                format!("\"{seconds}s\""),
-                format!("{} {noun}", format_seconds_with_a_or_an(seconds)),
-            )
-        };
+
         let mut changes = Vec::new();
         // If the sidecar stops first, `spec.pre_stop` is the sidecar's hook rather than the application's.
         if new > old && !spec.sidecar_goes_first {
-            changes.push(timed(change::PRE_STOP_SETTING, new, "preStop sleep"));
+            changes.push(self.duration_change(app, change::PRE_STOP_SETTING, new, "preStop sleep"));
         }
         if self.has_regular_sidecar(app) && (new > old || spec.sidecar_goes_first) {
             changes.push(match self.plan.spec.control_plane.from.at_least(1, 29) {
                 // Source: KEP-753: sidecar containers are enabled by default from 1.29.
                 true => self.workload_change(app, change::NATIVE_SIDECAR_SETTING, true, "a native sidecar"),
-                false => timed(change::SIDECAR_PRE_STOP_SETTING, new, "preStop sleep in the sidecar"),
+                false => {
+                    self.duration_change(app, change::SIDECAR_PRE_STOP_SETTING, new, "preStop sleep in the sidecar")
+                }
             });
         }
         if grace < needed_grace && (new > old || old >= grace) {
-            changes.push(timed(change::GRACE_PERIOD_SETTING, needed_grace, "grace period"));
+            changes.push(self.duration_change(app, change::GRACE_PERIOD_SETTING, needed_grace, "grace period"));
         }
         changes
     }
@@ -281,14 +265,11 @@ impl ScenarioIndex<'_> {
     pub(super) fn early_exit_remedy(&self, app: AppId) -> Remedy {
         let doubled =
             (seconds_rounded_up(self.app(app).pre_stop) * 2).next_multiple_of(5).min(MAX_TRIED_PRE_STOP_SLEEP_S);
+        let safeguards = self.missing_safeguard_changes(app);
         Remedy::manual("keep terminating pods serving until kube-proxy and load balancers stop routing to them")
-            .with_standard_changes(
-                self.replicas_and_pdb_changes(app)
-                    .into_iter()
-                    .filter(|_| !self.missing_safeguard_changes(app).is_empty()),
-            )
+            .with_standard_changes(self.replicas_and_pdb_changes(app).into_iter().filter(|_| !safeguards.is_empty()))
             .with_standard_changes(self.pre_stop_changes(app, self.needed_pre_stop_s(app)))
-            .with_standard_changes(self.missing_safeguard_changes(app))
+            .with_standard_changes(safeguards)
             .with_alternative(self.connection_draining_change(app))
             .with_alternative(self.pre_stop_changes(app, doubled))
             .with_alternative(self.cluster_traffic_policy_change(app))
@@ -300,12 +281,7 @@ impl ScenarioIndex<'_> {
     pub(super) fn cut_connections_remedy(&self, app: AppId) -> Remedy {
         let spec = self.app(app);
         let grace = seconds_rounded_up(spec.pre_stop + worst_case_span(&spec.latency)) + SHUTDOWN_TIME_RANGE_S.end();
-        let longer = self.workload_change(
-            app,
-            change::GRACE_PERIOD_SETTING,
-            format!("\"{grace}s\""),
-            format!("{} grace period", format_seconds_with_a_or_an(grace)),
-        );
+        let longer = self.duration_change(app, change::GRACE_PERIOD_SETTING, grace, "grace period");
         Remedy::manual("make clients reconnect and retry, because a terminating pod must close its connections")
             .with_standard_changes(self.missing_safeguard_changes(app))
             .with_alternative(self.connection_draining_change(app))
@@ -331,27 +307,22 @@ impl ScenarioIndex<'_> {
             }
             None => "drain each node before it stops. Only client retries can hide a sudden failure",
         };
-        let remedy = Remedy::manual(manual)
+        let needs_pre_stop = self.has_local_traffic_policy(app) && cause != Cause::DaemonSetPod;
+        let pre_stop = needs_pre_stop.then(|| self.pre_stop_changes(app, self.needed_pre_stop_s(app)));
+        Remedy::manual(manual)
+            .with_standard_changes(pre_stop.unwrap_or_default())
             .with_alternative(self.connection_draining_change(app))
-            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::PostDrainDelay));
-        match self.app(app).balancer.as_ref().is_some_and(|balancer| balancer.policy == ExternalPolicy::Local) {
-            true if cause != Cause::DaemonSetPod => {
-                remedy.with_standard_changes(self.pre_stop_changes(app, self.needed_pre_stop_s(app)))
-            }
-            true | false => remedy,
-        }
-        .with_alternative(self.cluster_traffic_policy_change(app))
+            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::PostDrainDelay))
+            .with_alternative(self.cluster_traffic_policy_change(app))
     }
 
     /// The remedy for a load balancer that runs out of healthy targets.
     pub(super) fn no_targets_remedy(&self, app: AppId) -> Remedy {
         let lacks_gate = self.app(app).balancer.as_ref().is_some_and(|it| it.to_pods && !it.readiness_gate);
+        let gate = self.workload_change(app, change::READINESS_GATE_SETTING, true, "a pod readiness gate");
         Remedy::manual("replace fewer nodes at a time, and wait until the load balancer reports the new ones healthy")
             .with_standard_changes(self.missing_safeguard_changes(app))
-            .with_standard_changes(
-                lacks_gate
-                    .then(|| self.workload_change(app, change::READINESS_GATE_SETTING, true, "a pod readiness gate")),
-            )
+            .with_standard_changes(lacks_gate.then_some(gate))
             .with_alternative(self.cluster_traffic_policy_change(app))
             .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
             .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::PostDrainDelay))
@@ -360,12 +331,8 @@ impl ScenarioIndex<'_> {
     fn connection_draining_change(&self, app: AppId) -> Option<SettingChange> {
         self.app(app).balancer.as_ref()?.draining.filter(|timeout| *timeout < Span::secs(LB_DRAINING_TIMEOUT_S))?;
         let summary = format!("{LB_DRAINING_TIMEOUT_S} s of connection draining on the load balancer");
-        Some(self.workload_change(
-            app,
-            change::CONNECTION_DRAINING_SETTING,
-            format!("\"{LB_DRAINING_TIMEOUT_S}s\""),
-            summary,
-        ))
+        let value = format!("\"{LB_DRAINING_TIMEOUT_S}s\"");
+        Some(self.workload_change(app, change::CONNECTION_DRAINING_SETTING, value, summary))
     }
 
     pub(super) fn cluster_traffic_policy_change(&self, app: AppId) -> Option<SettingChange> {

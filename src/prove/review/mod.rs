@@ -62,7 +62,7 @@ pub fn run_with_progress(
     let monitor = ProgressAndCancellation { watch: RunOptions { trace: false, ..watch }, report_progress: stage };
     let review = AssumptionReview::from_run(plan, &finished, monitor)?;
     let basis = review.scenario_to_simulate(plan);
-    if review.violation_due_to_assumption.is_some() {
+    if review.blamed_assumption.is_some() {
         finished = sim::run(&basis, seed, watch)?;
     }
     super::findings::add_findings(&mut finished, &basis, plan, watch)?;
@@ -104,13 +104,14 @@ impl<'a> ProgressAndCancellation<'a> {
 /// Records whether infrastructure values that the import guessed cause a violation, and so must be replaced.
 pub(super) struct AssumptionReview {
     seed: u64,
-    violation_due_to_assumption: Option<ViolationDueToAssumption>,
+    blamed_assumption: Option<ViolationDueToAssumption>,
 }
 
 /// A violation that disappears when the values assumed for `topics` are replaced by more favorable ones.
 struct ViolationDueToAssumption {
     topics: Vec<AssumptionTopic>,
-    favorable_run: SensitivityRun,
+    /// The run with the assumed values, and the objects that get more favorable values.
+    failing_run: SensitivityRun,
 }
 
 /// A run in which values that the import assumed are replaced, to test whether the verdict depends on them.
@@ -124,7 +125,7 @@ struct SensitivityRun {
 impl AssumptionReview {
     /// Creates a review of a scenario's assumed values that replaces none of the assumed infrastructure.
     pub(super) const fn keeping_assumed_values(seed: u64) -> AssumptionReview {
-        AssumptionReview { seed, violation_due_to_assumption: None }
+        AssumptionReview { seed, blamed_assumption: None }
     }
 
     /// Checks on one seed whether assumed infrastructure alone causes a violation. Simulates nothing unless the
@@ -147,10 +148,9 @@ impl AssumptionReview {
         monitor: ProgressAndCancellation<'_>,
     ) -> Result<AssumptionReview, RunError> {
         let (seed, stop) = (first_run.outcome.seed, monitor.watch.stop);
-        let suspects = if first_run.outcome.verdict == Verdict::Refuted {
-            assumptions_suspected_in_failure(plan, first_run, stop)?
-        } else {
-            vec![]
+        let suspects = match first_run.outcome.verdict {
+            Verdict::Refuted => assumptions_suspected_in_failure(plan, first_run, stop)?,
+            Verdict::Holds | Verdict::Undecided => Vec::new(),
         };
         let together = (suspects.len() > 1).then_some(suspects.as_slice());
         for topics in suspects.chunks(1).chain(together) {
@@ -160,14 +160,9 @@ impl AssumptionReview {
                 continue;
             };
             if passes_confirmation_seeds(&benign, seed, monitor)? {
-                let trial = SensitivityRun { changed_objects: changed, outcome: Some(first_run.outcome.clone()) };
-                return Ok(AssumptionReview {
-                    seed,
-                    violation_due_to_assumption: Some(ViolationDueToAssumption {
-                        topics: topics.to_vec(),
-                        favorable_run: trial,
-                    }),
-                });
+                let failing_run = SensitivityRun { changed_objects: changed, outcome: Some(first_run.outcome.clone()) };
+                let blamed_assumption = Some(ViolationDueToAssumption { topics: topics.to_vec(), failing_run });
+                return Ok(AssumptionReview { seed, blamed_assumption });
             }
         }
         Ok(AssumptionReview::keeping_assumed_values(seed))
@@ -175,62 +170,47 @@ impl AssumptionReview {
 
     /// Whether more favorable infrastructure is simulated in place of the assumed infrastructure.
     pub(super) const fn uses_favorable_infrastructure(&self) -> bool {
-        self.violation_due_to_assumption.is_some()
+        self.blamed_assumption.is_some()
     }
 
     /// The scenario to simulate: `plan`, with more favorable infrastructure if the assumed values alone cause a
     /// violation.
     pub(super) fn scenario_to_simulate<'p>(&self, plan: &'p Scenario) -> Cow<'p, Scenario> {
-        let benign = self
-            .violation_due_to_assumption
-            .as_ref()
-            .and_then(|excuse| variants::with_favorable_assumed_values(plan, &excuse.topics)?.scenario.ok());
+        let blamed = self.blamed_assumption.as_ref();
+        let benign = blamed.and_then(|it| variants::with_favorable_assumed_values(plan, &it.topics)?.scenario.ok());
         benign.map_or(Cow::Borrowed(plan), Cow::Owned)
     }
 
-    /// Lists the unsimulated input and assumed values of `simulated_scenario`. If `simulated_verdict` is `holds`, also
+    /// Lists the unsimulated input and assumed values of `scenario`. If `simulated_verdict` is `holds`, also
     /// tests whether worse values would change that verdict.
     pub(super) fn caveats(
         &self,
-        simulated_scenario: &Scenario,
+        scenario: &Scenario,
         simulated_verdict: Verdict,
         monitor: ProgressAndCancellation<'_>,
     ) -> Result<Caveats, RunError> {
         let mut assumptions = Vec::new();
-        let topics = simulated_scenario.assumed.chunk_by(|one, next| one.topic == next.topic);
+        let topics = scenario.assumed.chunk_by(|one, next| one.topic == next.topic);
         let total = topics.clone().count() as u64;
         for (done, entries) in (0..).zip(topics) {
             let topic = entries[0].topic;
-            if let Some(excuse) =
-                self.violation_due_to_assumption.as_ref().filter(|excuse| excuse.topics.contains(&topic))
-            {
-                assumptions.extend(
-                    entries.iter().map(|assumed| {
-                        excuse.favorable_run.describe_tested_assumption(simulated_scenario, assumed, true)
-                    }),
-                );
+            let blamed = self.blamed_assumption.as_ref().filter(|blamed| blamed.topics.contains(&topic));
+            if let Some(ViolationDueToAssumption { failing_run, .. }) = blamed {
+                assumptions.extend(entries.iter().map(|it| failing_run.describe_tested_assumption(scenario, it, true)));
             } else if simulated_verdict == Verdict::Holds {
                 (monitor.report_progress)(WORSE_VALUES_PROGRESS_LABEL, done, total);
-                let trial = SensitivityRun::with_worse_values(simulated_scenario, topic, self.seed, monitor.watch)?;
-                assumptions.extend(
-                    entries.iter().map(|assumed| trial.describe_tested_assumption(simulated_scenario, assumed, false)),
-                );
+                let worse_run = SensitivityRun::with_worse_values(scenario, topic, self.seed, monitor.watch)?;
+                assumptions.extend(entries.iter().map(|it| worse_run.describe_tested_assumption(scenario, it, false)));
             } else {
                 assumptions.extend(entries.iter().map(untested_assumption));
             }
         }
-        assumptions
-            .iter_mut()
-            .for_each(|assumption| assumption.fact = facts::example_facts_file_lines(simulated_scenario, assumption));
-        let served = simulated_scenario
-            .spec
-            .groups
-            .iter()
-            .flat_map(|group| [Some(group.app), group.via])
-            .flatten()
-            .collect_set();
-        let coverage = Coverage { workloads: simulated_scenario.spec.apps.iter().count(), with_clients: served.len() };
-        Ok(Caveats { gaps: simulated_scenario.gaps.clone(), assumptions, coverage, strict: simulated_scenario.strict })
+        for assumption in &mut assumptions {
+            assumption.fact = facts::example_facts_file_lines(scenario, assumption);
+        }
+        let served = scenario.spec.groups.iter().flat_map(|group| [Some(group.app), group.via]).flatten().collect_set();
+        let coverage = Coverage { workloads: scenario.spec.apps.iter().count(), with_clients: served.len() };
+        Ok(Caveats { gaps: scenario.gaps.clone(), assumptions, coverage, strict: scenario.strict })
     }
 }
 
@@ -248,10 +228,7 @@ impl SensitivityRun {
             Ok(plan) => run_if_simulable(plan, seed, watch)?,
             Err(_) => None,
         };
-        Ok(SensitivityRun {
-            changed_objects: worse.changed_objects,
-            outcome: finished.map(|finished| finished.outcome),
-        })
+        Ok(SensitivityRun { changed_objects: worse.changed_objects, outcome: finished.map(|run| run.outcome) })
     }
 
     /// Reports whether this run's replacement for an assumed value changes the verdict. If a changed workload loses
@@ -301,6 +278,7 @@ impl SensitivityRun {
 }
 
 fn untested_assumption(assumed: &AssumedValuesEntry) -> Assumption {
+    let subject = assumed.applies_to.first().map_or("NAME", String::as_str);
     Assumption {
         id: assumed.topic.id(),
         message: wording::describe_assumption(assumed, &Vec::from_iter(&assumed.applies_to), false),
@@ -310,10 +288,7 @@ fn untested_assumption(assumed: &AssumedValuesEntry) -> Assumption {
         consequence: None,
         affected: Vec::new(),
         fact: None,
-        option: wording::cli_option_to_set_real_value(
-            assumed.topic,
-            assumed.applies_to.first().map_or("NAME", String::as_str),
-        ),
+        option: wording::cli_option_to_set_real_value(assumed.topic, subject),
     }
 }
 

@@ -6,6 +6,7 @@ use crate::scenario::Scenario;
 use crate::scenario::assumed::{AssumedValuesEntry, AssumptionTopic, ReplicationTopic};
 use crate::sim::Outcome;
 use crate::sim::outcome::UpgradeResult;
+use crate::world::spec::AppSpec;
 
 /// The maximum number of names, such as of workloads, that one sentence about an assumed value lists.
 const MAX_NAMES_PER_SENTENCE: usize = 3;
@@ -38,11 +39,8 @@ fn assumed_value(assumed: &AssumedValuesEntry, index: usize) -> &str {
 /// Describes what was assumed about `subjects`. If `is_benign`, a more favorable value was simulated instead of the
 /// scenario's.
 pub(super) fn describe_assumption(assumed: &AssumedValuesEntry, subjects: &[&String], is_benign: bool) -> String {
-    let kind = if matches!(assumed.topic, AssumptionTopic::NodeCount | AssumptionTopic::NodeSize) {
-        "node pool"
-    } else {
-        "workload"
-    };
+    let is_about_nodes = matches!(assumed.topic, AssumptionTopic::NodeCount | AssumptionTopic::NodeSize);
+    let kind = if is_about_nodes { "node pool" } else { "workload" };
     let (names, first) = (format_name_list(kind, subjects), assumed_value(assumed, 0));
     match assumed.topic {
         AssumptionTopic::Strategy => format!("The upgrade strategy is `{first}`"),
@@ -103,13 +101,8 @@ pub(super) fn describe_tested_condition(scenario: &Scenario, assumed: &AssumedVa
 }
 
 fn worse_load_balancer_phrase(scenario: &Scenario, assumed: &AssumedValuesEntry) -> &'static str {
-    match scenario
-        .spec
-        .apps
-        .iter()
-        .filter(|app| can_stop_before_lb_notices(app) && assumed.applies_to.contains(&app.name))
-        .count()
-    {
+    let is_affected = |app: &&AppSpec| can_stop_before_lb_notices(app) && assumed.applies_to.contains(&app.name);
+    match scenario.spec.apps.iter().filter(is_affected).count() {
         0 => "With a Classic ELB without connection draining",
         all if all == assumed.applies_to.len() => {
             "With an NLB, which follows `externalTrafficPolicy: Local` by health checks"

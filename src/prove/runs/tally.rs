@@ -9,7 +9,7 @@ use crate::base::{Collect, Time};
 use crate::fault::FaultSpec;
 use crate::observe::laws;
 use crate::prove::assess::classify::{HarmClassification, HarmClassifier};
-use crate::prove::assess::cost::{ControlRunHarm, FaultTimeAtRisk};
+use crate::prove::assess::cost::{ControlRunHarm, FaultTimeAtRisk, to_nanos};
 use crate::prove::assess::violations::{Violation, ViolationKey, Violations};
 use crate::prove::runs::sweep::{HistogramSample, SeedHistograms};
 use crate::sim::outcome::Verdict;
@@ -92,7 +92,7 @@ pub struct RefutingRun {
 
 impl RefutingRun {
     /// Sorts failing runs by catalog order of the violated invariant, then by most added time at risk of request loss.
-    fn clearest_refutation_sort_key(&self) -> (usize, std::cmp::Reverse<u64>) {
+    fn example_rank(&self) -> (usize, std::cmp::Reverse<u64>) {
         let law = laws::CATALOG.iter().position(|law| law.name() == self.law).unwrap_or(usize::MAX);
         let ordinary = self.ordinary.as_ref().map_or(0, |cost| cost.exposed);
         (law, std::cmp::Reverse(self.exposed_ns.saturating_sub(ordinary)))
@@ -115,12 +115,8 @@ impl RunTotals {
         !self.by_kind.is_empty() && (self.refuted > 0 || !self.ordinary.is_empty())
     }
 
-    fn keep_clearest_refuting_run(&mut self, witness: &RefutingRun) {
-        if self
-            .first
-            .as_ref()
-            .is_none_or(|shown| witness.clearest_refutation_sort_key() < shown.clearest_refutation_sort_key())
-        {
+    fn update_example_run(&mut self, witness: &RefutingRun) {
+        if self.first.as_ref().is_none_or(|shown| witness.example_rank() < shown.example_rank()) {
             self.first = Some(witness.clone());
         }
     }
@@ -152,16 +148,16 @@ impl RunSummary {
             seed: outcome.seed,
             faults: faults.iter().map(|fault| fault.keys(spec)).collect_vec(),
             law: reason.law.clone(),
-            at_ns: (reason.at_s * 1e9).round() as u64,
+            at_ns: to_nanos(reason.at_s),
             message: reason.message.clone(),
             digest: outcome.digest.clone(),
-            exposed_ns: (outcome.requests.exposed_s * 1e9).round() as u64,
+            exposed_ns: to_nanos(outcome.requests.exposed_s),
             ordinary: None,
         });
         RunSummary {
             verdict: outcome.verdict,
             events: outcome.events,
-            time_at_risk_ns: (outcome.requests.exposed_s * 1e9).round() as u64,
+            time_at_risk_ns: to_nanos(outcome.requests.exposed_s),
             lost_requests: outcome.requests.lost,
             min_etcd_margin: outcome.etcd.as_ref().map(|etcd| etcd.min_margin),
             digest: outcome.digest.clone(),
@@ -250,7 +246,7 @@ impl RunAggregator {
         }
         if let Some(witness) = seen.witness {
             *tally.by_law.entry(witness.law.clone()).or_default() += 1;
-            tally.keep_clearest_refuting_run(&witness);
+            tally.update_example_run(&witness);
         }
         self.violations.add_run(seen.violations);
         self.digest.update(seen.digest.as_bytes());
@@ -282,7 +278,7 @@ impl RunAggregator {
             *sum = sum.saturating_add(*count);
         }
         if let Some(witness) = &other.first {
-            tally.keep_clearest_refuting_run(witness);
+            tally.update_example_run(witness);
         }
         self.digest.update(other.digest.as_bytes());
     }
@@ -309,8 +305,5 @@ fn is_zero(count: &u64) -> bool {
 }
 
 fn min_ignoring_none(one: Option<i64>, other: Option<i64>) -> Option<i64> {
-    match (one, other) {
-        (Some(one), Some(other)) => Some(one.min(other)),
-        (one, other) => one.or(other),
-    }
+    one.into_iter().chain(other).min()
 }

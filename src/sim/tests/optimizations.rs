@@ -63,11 +63,8 @@ name = "kubeadm"
 /// The trace hash and event count of a run whose cluster model is modified by `change` before it starts.
 fn digest_and_event_count(scenario_name: &str, seed: u64, change: fn(&mut World)) -> (String, u64) {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("scenarios/{scenario_name}.toml"));
-    let outcome = run_with_modified_world(
-        &scenario::load(&path, &[], None).unwrap_or_else(|refused| panic!("{refused}")),
-        seed,
-        change,
-    );
+    let scenario = scenario::load(&path, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
+    let outcome = run_with_modified_world(&scenario, seed, change);
     (outcome.digest, outcome.events)
 }
 
@@ -123,9 +120,7 @@ fn aggregating_endpoints_of_a_large_workload_does_not_change_the_run() {
 
 #[test]
 fn lazy_watch_delivery_saves_over_a_tenth_of_the_events() {
-    let (few, many) = (
-        digest_and_event_count("perf/roll-500", 1, |_| {}).1,
-        digest_and_event_count("perf/roll-500", 1, World::delivers_eagerly).1,
-    );
+    let (_, few) = digest_and_event_count("perf/roll-500", 1, |_| {});
+    let (_, many) = digest_and_event_count("perf/roll-500", 1, World::delivers_eagerly);
     assert!(few * 10 < many * 9, "{few} events instead of {many}");
 }

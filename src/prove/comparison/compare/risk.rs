@@ -44,7 +44,7 @@ pub(super) fn measure_single_fault_risk(
     let ExecOptions { jobs, progress, stop, over, .. } = *outer;
     let progress = |stage: &str, done, of| progress(&format!("{}: {stage}", variant.name), done, of);
     let mut work = ExecOptions { jobs, progress: &progress, stop, over, journal: &mut NoJournal };
-    let ask = ProveOptions { faults: 1, statics: false, faults_per_hour: None, ..options.proof.clone() };
+    let ask = options.proof.for_nested_search();
     let mode = SearchMode::to_depth(FaultAnalysisDepth::VulnerableWindows);
     let Proof { mut risks, stages, verdict, .. } = search_for_violation(&variant.plan, &ask, mode, &mut work)?;
     risks.assume(options.failure_rate);
