@@ -193,7 +193,7 @@ fn workloads_with_clients<'p>(index: &ScenarioIndex<'p>) -> impl Iterator<Item =
 /// The message and the suggested fix for each problem that a static check finds.
 type MessagesWithFixes = Vec<(String, String)>;
 
-/// A message about a workload, with the fix that `run` would suggest for this cause.
+/// Pairs `message` with the fix that `rollproof run` would suggest for this workload and cause.
 fn message_with_fix(index: &ScenarioIndex<'_>, app: AppId, cause: Cause, message: String) -> (String, String) {
     (message, format!("fix: {}", index.remedy_for_causes(Some(app), &[cause]).summary()))
 }
@@ -339,7 +339,7 @@ fn check_drain_refuses_pods(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
 }
 
 fn check_bare_pods(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    // If the drain refuses to evict the pods, another rule reports those pods.
+    // Without `--force`, the drain refuses bare pods, and the `drain-refuses-pods` check reports them instead.
     let is_evicted = kubectl_drain_settings(&index.plan.strategy.values).is_none_or(|drain| drain.force);
     let bare = index.plan.spec.apps.entries().filter(|(_, app)| app.keeper == PodController::Nobody && is_evicted);
     let message = |app: &AppSpec| {
@@ -450,7 +450,7 @@ fn check_drain_capacity(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
         };
         let here = spec.apps.iter().filter(only_here);
         let left = u64::from(pool.count - 1);
-        // A DaemonSet's pod is not rescheduled, so it needs no capacity elsewhere.
+        // A DaemonSet's pod on the drained node is not rescheduled, so it needs no capacity on the remaining nodes.
         let pods = |app: &AppSpec| match app.is_daemon() {
             true => u64::from(app.replicas).min(left),
             false => u64::from(app.replicas),

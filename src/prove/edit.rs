@@ -69,7 +69,6 @@ pub(crate) fn value_at_path_mut<'t>(root: &'t mut Table, path: &[PathSegment]) -
     rest.iter().try_fold(root.get_mut(first)?, |value, step| child_mut(value, step))
 }
 
-/// Inserts or replaces a top-level key.
 pub(crate) fn set_key(root: &mut Table, key: &str, value: Value) {
     match root.get_mut(key) {
         Some(old) => *old = value,

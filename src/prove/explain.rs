@@ -49,7 +49,8 @@ fn events_before_violation(finished: &FinishedRun, reason: &Reason) -> Vec<Causa
     let Some(trace) = finished.trace.as_ref().filter(|_| reason.law == laws::NO_EXPOSURE) else {
         return chain_to_first_violation(finished, reason);
     };
-    // Explain the longest period at risk of dropping requests: the first often lasts under a millisecond.
+    // Explain the longest period at risk of dropping requests rather than the first, which often lasts under a
+    // millisecond.
     let mut steps = match longest_request_risk_period(trace) {
         Some((_, period)) => causal_chain(trace, period.start_event_index),
         None => chain_to_first_violation(finished, reason),
@@ -77,7 +78,7 @@ pub(super) fn chain_to_first_violation(finished: &FinishedRun, reason: &Reason) 
 
 /// Whether a trace event is an instance of the violation `reason`. `cause` is the loss cause of a `no-loss` violation.
 fn event_shows_violation(reason: &Reason, cause: Option<LossCause>, fact: &Fact) -> bool {
-    // Each loss cause is reported as a separate violation, so ignore losses with another cause.
+    // Each cause of lost requests is reported as its own violation, so a loss with another cause is not this violation.
     let is_another = matches!(fact, Fact::RequestsLost { loss, .. }
         if reason.law == laws::NO_LOSS && cause != Some(*loss));
     reason.law != LIMIT && !is_another && laws::can_violate(&reason.law, fact)
@@ -111,8 +112,8 @@ fn causal_chain_step(trace: &Trace, record_index: usize, depth: usize) -> Causal
     CausalStep { depth, text, reference: reference(&record.fact) }
 }
 
-/// Explains the longest period at risk of dropping requests. Says which component on the path of pod status updates was
-/// down and why, and when the outage and the risk ended.
+/// Explains a period at risk of dropping requests that an outage prolonged. Names the component that could not pass on
+/// pod status updates, why it was down, and when the outage and the risk ended.
 fn explain_longest_period_at_risk(trace: &Trace, found: PropagationOutage) -> Vec<CausalStep> {
     let PropagationOutage { risk_period, outage_period } = found;
     let text = format!(
@@ -174,7 +175,8 @@ fn explain_blocked_upgrade(finished: &FinishedRun) -> Vec<CausalStep> {
     let Some(trace) = &finished.trace else { return Vec::new() };
     let is_step = |place: &usize| matches!(trace.records[*place].fact, Fact::StepBegan { .. });
     let refused = last_refused_eviction(trace);
-    // Several nodes may be draining at once, so prefer the phase that led to the refused eviction.
+    // Several nodes may be draining at once. Prefer the upgrade phase that led to the refused eviction over the latest
+    // phase.
     let own = refused.and_then(|place| tell::causal_chain_indices(trace, place).into_iter().find(is_step));
     let began = own.or_else(|| (0..trace.records.len()).rfind(is_step));
     let mut steps = began.into_iter().map(|place| causal_chain_step(trace, place, 0)).collect_vec();

@@ -8,7 +8,8 @@ pub const ENUMERATED_SEED: u64 = 1;
 /// Which fault injections are simulated, and for how long.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InjectionCoverage {
-    /// Simulate a few of each group of equivalent faults until the cluster recovers, and a random sample to the end.
+    /// Skip most fault injections that are equivalent to others, and stop each run once the cluster has recovered. A
+    /// random sample is still run to the end, as a cross-check.
     Classes,
     /// Run every fault injection to the end of the upgrade.
     Every,
@@ -17,7 +18,7 @@ pub enum InjectionCoverage {
 /// Options for a proof (a search over seeds and faults): coverage, early termination and sharding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SearchOptions {
-    /// Which fault injections are simulated.
+    /// Whether every fault injection is simulated, or equivalent ones are skipped.
     pub reach: InjectionCoverage,
     /// Whether to stop after the first batch of runs in which the upgrade fails, and report that run unminimized.
     pub fail_fast: bool,

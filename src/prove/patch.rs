@@ -76,7 +76,7 @@ pub struct Patch {
     pub included: Vec<String>,
     /// The suggested fixes that this patch cannot make, which the user must apply by hand.
     pub manual: Vec<ManualChange>,
-    /// What to check before the patch is merged.
+    /// Reminders of what the user should check before merging the manifest patch.
     pub notes: Vec<Note>,
     /// The workloads whose pods are replaced when the patch is applied, such as `Deployment shop/web`.
     pub restarts: Vec<String>,
@@ -106,15 +106,15 @@ pub struct Note {
     pub message: String,
 }
 
-/// The verdicts on the patched manifests.
+/// The results of simulating the manifests once the patch is applied, without and with the manual changes.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct PatchVerdicts {
     /// The result with only the patch applied.
     #[serde(flatten)]
     pub patch_only: PatchTrial,
-    /// The simulation result with the patch and the manual changes applied. `None` if there are no manual changes, or
-    /// if they do not apply to the patched scenario.
+    /// The result with both the patch and the manual changes applied. `None` if there are no manual changes, or if they
+    /// would make the patched scenario invalid.
     pub with_manual: Option<PatchTrial>,
 }
 
@@ -122,7 +122,7 @@ pub struct PatchVerdicts {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct PatchTrial {
-    /// The verdict that [`review::run`], and thus `rollproof run`, reports for `seed`.
+    /// The verdict that `rollproof run` gives for the patched scenario with `seed`.
     pub verdict: Verdict,
     /// The first seed on which the patched scenario fails, or 1 if it fails on none.
     pub seed: u64,
@@ -133,7 +133,7 @@ pub struct PatchTrial {
     pub affected: Vec<String>,
     /// Why the verdict is not `holds`. The wording may change between releases.
     pub reason: Option<String>,
-    /// The unsimulated input and assumed values that limit the verdict.
+    /// What the verdict does not cover: manifest contents that could not be simulated, and values that were assumed.
     #[serde(skip)]
     pub caveats: Caveats,
     /// The problems that the run with `seed` shows.
@@ -156,8 +156,8 @@ impl Patch {
         Ok(Patch::from_draft(advice, plan_patches(files, options, scenario.spec.control_plane.from, &requests)?))
     }
 
-    /// Like [`Patch::new`], for files in which the workloads have other names. `path` translates a change's path.
-    /// If the files cannot be imported, all changes are manual.
+    /// Like [`Patch::new`], for manifests in which the workloads have other names than in the scenario. `path` returns
+    /// a change's scenario key with the manifests' name. If the files cannot be imported, all changes are manual.
     #[cfg(feature = "cli")]
     pub(crate) fn with_renamed_workloads(
         advice: &Advice,
@@ -201,10 +201,10 @@ impl Patch {
         patch_folder_files(&self.draft.files, &manual)
     }
 
-    /// The name of the script among [`Patch::files`].
+    /// The file name of the script in [`Patch::files`] that applies the patch with kubectl.
     pub const SCRIPT: &'static str = APPLY_SCRIPT_FILE_NAME;
 
-    /// The kubectl commands of the script, for files in `folder`.
+    /// The kubectl commands that apply the patch, as argument lists. `folder` is where [`Patch::files`] were written.
     pub fn kubectl_commands(&self, folder: &std::path::Path) -> Vec<Vec<String>> {
         let command = |file: &crate::import::patch::PatchFile| {
             let path = folder.join(&file.name).to_string_lossy().into_owned();
@@ -213,15 +213,16 @@ impl Patch {
         self.draft.files.iter().map(command).collect_vec()
     }
 
-    /// The input files that contain objects. Empty if the objects come from a live cluster or a dump of one.
+    /// The paths of the manifest files that were imported. Empty if the objects came from a live cluster or a dump of
+    /// one.
     pub fn sources(&self) -> &[String] {
         &self.draft.source_files
     }
 
-    /// Imports the input with the patch applied.
+    /// Imports the manifests again, with the patch applied.
     ///
     /// # Errors
-    /// If `options` differ from those of [`Patch::new`] and do not match the input.
+    /// If `options` differ from those of [`Patch::new`] and do not match the manifests.
     pub fn import(&self, options: &Options) -> Result<Imported, UnusableInput> {
         import(&self.draft.patched_input, options)
     }
@@ -250,15 +251,15 @@ impl Patch {
 }
 
 fn to_patch_request(path: String, change: &AdvisedChange) -> SettingChangeRequest {
-    // An operator would undo a patch of its own objects, so request such a change with an empty path, which is never
-    // patched.
+    // An operator would undo a patch of the objects that it manages. Give such a change an empty path, which matches no
+    // field and so becomes a manual change.
     SettingChangeRequest {
         path: if change.field == CUSTOM_RESOURCE_FIELD_PLACEHOLDER { String::new() } else { path },
         value: change.value.clone(),
     }
 }
 
-/// The instruction for a change to an operator's custom resource or webhook. The fix's summary names the field.
+/// The manual instruction for a change to an operator's custom resource or webhook. `None` for any other change.
 fn operator_edit_instruction(change: &AdvisedChange, advice: &Advice) -> Option<String> {
     let is_operators = change.field == CUSTOM_RESOURCE_FIELD_PLACEHOLDER || change.path.starts_with("webhook.");
     let fix = advice.fixes.iter().find(|fix| is_operators && fix.paths.contains(&change.path))?;
@@ -284,11 +285,12 @@ impl SeedResult {
 }
 
 impl PatchTrial {
-    /// Replaces the verdict in `advice` by this result for the patched manifests, if the two differ. The advice's own
-    /// verdict came from an edited scenario, not from the manifests.
+    /// Makes `advice` report this result for the patched manifests, if the two verdicts differ. The advice's own
+    /// verdict came from an edited scenario, whereas the user applies the manifests.
     pub fn correct(&self, advice: &mut Advice) {
         advice.out_of_time |= self.figures.seeds < advice.after.seeds;
-        // Keep the verdict of a timed-out search for fixes: it may have failed on a seed not simulated with the patch.
+        // If the search for fixes ran out of time, it may have failed on a seed that was never simulated with the
+        // patch. Its verdict is then kept.
         let has_other_seeds = advice.out_of_time
             && (advice.verdict == Verdict::Refuted || advice.after.failing > 0 && self.verdict == Verdict::Holds);
         if advice.verdict != self.verdict && !has_other_seeds {
@@ -298,8 +300,8 @@ impl PatchTrial {
         }
     }
 
-    /// Simulates the scenario on `seeds` seeds. A cluster that never becomes healthy, for example because the new
-    /// replicas do not fit, counts as refuted.
+    /// Simulates the scenario on seeds 1 to `seeds`. If the cluster never becomes healthy, for example because the new
+    /// replicas do not fit, all seeds count as failing.
     fn run_seeds(plan: &Scenario, seeds: u64, runner: &BatchRunner<'_, '_>) -> Result<PatchTrial, SearchFailure> {
         let seeds = seeds.max(1);
         match PatchTrial::simulate_patched_scenario(plan, seeds, runner) {
@@ -341,8 +343,8 @@ impl PatchTrial {
             catch_run_failure(seed, Vec::new, run).map(|it| it.outcome)
         };
         let mut failing = samples.iter().filter(|it| it.verdict != Verdict::Holds).collect_vec();
-        // Try refuted seeds first. If a seed fails only because of infrastructure that the import guessed, the next
-        // failing seed decides the verdict.
+        // Take the verdict from the first failing seed, preferring violations to undecided runs. Skip a seed that
+        // passes once its assumed node capacity or load balancer is made more favorable.
         failing.dyn_sort_by_key(|sample| (sample.verdict != Verdict::Refuted, sample.seed));
         let outcome = loop {
             let Some(sample) = failing.first() else { break reviewed(ENUMERATED_SEED)? };
@@ -367,7 +369,7 @@ impl PatchTrial {
     }
 }
 
-/// The instruction for applying a change by hand, if it concerns no Kubernetes object of the input.
+/// The instruction for making a change by hand, for a change that no manifest field can express.
 fn manual_change_instruction(change: &AdvisedChange, strategy: &str) -> String {
     let value = change.value.trim_matches('"');
     let setting = |key: &str| {

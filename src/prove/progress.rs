@@ -15,7 +15,6 @@ pub(super) const RISK_WINDOWS_PROGRESS_LABEL: &str = "measuring vulnerable windo
 /// The progress label while fixes for flaws (avoidable harm from faults) are tested.
 pub(super) const FIX_TEST_PROGRESS_LABEL: &str = "testing fixes";
 
-/// The prefix of the progress label of every search stage that simulates random seeds.
 const SAMPLING_STAGE_PREFIX: &str = "random runs";
 
 /// The progress label while random seeds are simulated with this many random faults.

@@ -31,14 +31,15 @@ pub use self::{
     RareEvent as Distance, RareEventError as NoDistance, RareEventOptions as RareAsk, RareProbability as RareFound,
 };
 
-/// The most Ready-pod thresholds for multilevel splitting (rare-event sampling). More cost more than they save.
+/// The limit on intermediate thresholds in multilevel splitting (rare-event sampling). More thresholds cost more runs
+/// than they save.
 const MAX_SPLITTING_LEVELS: u32 = 12;
 /// The highest expected number of faults per upgrade for which each number of faults is sampled separately.
 const MAX_MEAN_FAULTS_FOR_COUNT_SAMPLING: f64 = 1.0;
 /// The highest number of faults per upgrade that is sampled. Higher numbers have a probability below 1e-14.
 const MAX_SAMPLED_FAULT_COUNT: u32 = 16;
-/// Sampling stops when the probability of more faults per upgrade falls below this fraction of the estimate's upper
-/// confidence limit. That remaining probability is then added to the limit.
+/// Higher numbers of faults are not sampled once their total probability is below this fraction of the estimate's upper
+/// confidence limit. Their probability is added to that limit instead.
 const NEGLIGIBLE_PROBABILITY_SHARE: f64 = 0.01;
 /// The number of simulation runs between two progress reports.
 const RUNS_PER_BATCH: u64 = 512;
@@ -46,16 +47,16 @@ const RUNS_PER_BATCH: u64 = 512;
 /// The rare event to estimate, which also defines how far a run is from that event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RareEvent {
-    /// etcd loses quorum. The distance is the number of members that would have to fail.
+    /// etcd loses quorum. A run's distance from this event is the number of further members that would have to fail.
     EtcdQuorum,
-    /// A workload has no Ready pod. The distance is its number of Ready pods.
+    /// A workload has no Ready pod. A run's distance from this event is the workload's number of Ready pods.
     ReadyPods(AppId),
 }
 
 /// The options of a rare-event estimate.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct RareEventOptions {
-    /// The event whose probability is estimated.
+    /// The rare event whose probability is estimated, such as a loss of etcd quorum.
     pub distance: RareEvent,
     /// The number of runs at each level of multilevel splitting, in each repetition of the estimate.
     pub effort: u64,
@@ -75,10 +76,10 @@ pub enum RareEventError {
     Unknown {
         /// The event name that was not recognized.
         name: String,
-        /// The most similar valid event name, if any.
+        /// The valid event name that is most similar to the unknown one, if any.
         nearest: Option<String>,
     },
-    /// etcd is not observable in a managed control plane. It is modelled as three members that customers cannot see.
+    /// The event is a loss of etcd quorum, but the control plane is managed, so its users cannot observe etcd.
     #[error(
         "`etcd-quorum` cannot be estimated: etcd is not observable in the managed control plane of strategy \
          `{strategy}`"
@@ -132,7 +133,7 @@ impl RareEvent {
 /// Run counts of a rare-event estimate, for one number of faults or one threshold of multilevel splitting.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct LevelFigures {
-    /// A label for these runs: their number of faults or their distance from the rare event, such as `ready pods: 1`.
+    /// A label for this group of runs, such as `2 faults` or `ready pods: 1`.
     pub what: String,
     /// The number of runs for this splitting level or number of faults, over all repetitions of the estimate.
     pub runs: u64,
@@ -162,7 +163,7 @@ pub struct RareProbability {
     pub confidence: f64,
     /// How many times the rare event's probability was estimated independently.
     pub replicates: u64,
-    /// The run counts of each splitting level or number of faults.
+    /// The runs behind the estimate, by number of faults or by threshold of multilevel splitting (see [`Estimator`]).
     pub levels: Vec<LevelFigures>,
     /// The highest acceptable probability of the rare event, if one was given.
     #[serde(serialize_with = "probability::serialize_optional")]
@@ -247,7 +248,7 @@ pub fn rare(
     estimate(plan, ask, work).map(|estimate| estimate.found)
 }
 
-/// Like [`rare`], and also says which method was used.
+/// Estimates the probability of a rare event during the upgrade like [`rare`], and also returns the method used.
 ///
 /// # Errors
 /// Fails if a run cannot be completed.
@@ -276,7 +277,8 @@ struct RareEventProbability {
 struct FaultRates<'a> {
     plan: &'a Scenario,
     period: Span,
-    /// How often each of the scenario's faults is expected to occur in `period`; 0 if the fault is not rate-based.
+    /// The expected number of injections of each of the scenario's faults during one run. 0 for a fault that does not
+    /// recur at random.
     expected_arrivals: Vec<f64>,
 }
 
@@ -285,8 +287,9 @@ impl<'a> FaultRates<'a> {
         let mut quiet = plan.clone();
         quiet.faults.retain(|fault| !matches!(fault.trigger, Trigger::Every(_)));
         let length = Span::nanos(to_nanos(run_seed(&quiet, 1, false, runner.stop_flag())?.outcome.sim_seconds));
-        // Pad the period in which faults are sampled: other seeds take an estimated 10% longer, and a fault can delay
-        // the upgrade. The estimate is unbiased for any period, because later faults still arrive at random.
+        // Sample faults over a longer period than the fault-free run: other seeds take an estimated 10% longer, and a
+        // fault can delay the upgrade. Any period gives an unbiased result, because faults after it still arrive at
+        // random.
         let delay = plan.faults.iter().filter_map(|fault| fault.lasting).max().unwrap_or_default();
         let period = (length * 11 / 10 + delay).min(plan.spec.horizon);
         let arrivals = plan.faults.iter().map(|fault| match fault.trigger {
@@ -300,7 +303,7 @@ impl<'a> FaultRates<'a> {
         self.expected_arrivals.iter().sum()
     }
 
-    /// Whether the rare event occurs in a run with exactly `faults` random faults in `period`.
+    /// Simulates one seed with exactly `faults` randomly timed faults, and returns whether the rare event occurs.
     fn rare_event_occurs(&self, distance: RareEvent, faults: u32, seed: u64) -> Result<bool, SearchFailure> {
         let arrival = |ordinal: u32| {
             let mut draw = Draws::new(seed, 1).at(0, Name::new("arrival").part(faults.into()), ordinal.into());
@@ -333,7 +336,8 @@ fn estimate_by_fault_count(
     let (most, stop, mut risk) =
         (request.effort.saturating_mul(request.replicates), runner.stop_flag(), 1.0 - request.confidence);
     for faults in 0..=MAX_SAMPLED_FAULT_COUNT {
-        // Sample fewer runs for a fault count that can add little to the estimated probability.
+        // Spend fewer runs on a number of faults that is so unlikely that it can add little to the estimated
+        // probability.
         let share = if faults == 0 { 0.0 } else { (weight(faults) / figures.interval.high).min(1.0) };
         let runs = ((most as f64 * share) as u64).max(request.effort);
         let mut reached = 0;
@@ -349,10 +353,11 @@ fn estimate_by_fault_count(
             }
         }
         figures.levels.push(LevelFigures { what: count_phrase(faults, "fault"), runs, reached });
-        // Count the fault-free runs only if the rare event occurred in one of them: there are too few of them to give a
-        // tight upper bound on its probability. The report states this limitation.
+        // Leave the fault-free runs out of the estimate unless the rare event occurred in one of them. They are too few
+        // for a tight confidence interval, and would only widen the result. The printed report mentions this omission.
         if faults > 0 || reached > 0 {
-            // Halve the significance level for each fault count's confidence interval, so that all hold simultaneously.
+            // Give each number of faults half the error probability of the previous one. The sum then stays within the
+            // requested level, so that all confidence intervals hold together.
             risk /= 2.0;
             let share = clopper_pearson(reached, runs, 1.0 - risk);
             figures.probability += weight(faults) * reached as f64 / runs as f64;
@@ -402,7 +407,8 @@ fn estimate_by_splitting(
     Ok(RareEventProbability { probability: estimate.mean, interval: estimate.interval, levels })
 }
 
-/// The distances of the splitting levels, in descending order from below `healthy_distance` to 0.
+/// The thresholds for multilevel splitting, as distances from the rare event. They descend from just below
+/// `healthy_distance` to 0.
 fn splitting_level_distances(healthy_distance: u32) -> Vec<u32> {
     let count = healthy_distance.min(MAX_SPLITTING_LEVELS);
     (1..=count).map(|level| healthy_distance - healthy_distance * level / count.max(1)).collect_vec()
@@ -431,7 +437,7 @@ fn build_rare_event_result(
         verdict: match request.bound {
             Some(bound) if low > bound => Verdict::Refuted,
             Some(bound) if high > bound => Verdict::Undecided,
-            // The rare event never occurred in any run, so its probability has an upper limit but no estimate.
+            // The rare event occurred in no run, so there is only an upper limit on its probability and no estimate.
             None if probability == 0.0 => Verdict::Undecided,
             Some(_) | None => Verdict::Holds,
         },

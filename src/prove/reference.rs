@@ -34,7 +34,6 @@ pub fn reference(fact: &Fact) -> Option<&'static str> {
     })
 }
 
-/// The reference that explains a cause of lost requests.
 const fn citation_for_loss_cause(loss: LossCause) -> &'static str {
     match loss {
         LossCause::Refused => "RFC 9293 3.5.2: TCP answers a segment for a closed port with a reset",

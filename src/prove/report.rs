@@ -38,7 +38,8 @@ pub struct Proof {
     pub scenario: ScenarioId,
     /// Version of the simulation model.
     pub model_version: String,
-    /// Fingerprint of the simulator's random number samplers, as 32 hexadecimal digits.
+    /// A hash of sample outputs of the simulator's random number generators, as 32 hexadecimal digits. Builds with the
+    /// same hash draw the same random values.
     pub samplers: String,
     /// The name of the upgrade strategy that was tested.
     pub strategy: String,
@@ -55,13 +56,13 @@ pub struct Proof {
     pub risks: Risks,
     /// The time at risk of dropping requests that each fault kind causes without and with the upgrade.
     pub quiet_day: Vec<ControlRunComparison>,
-    /// Suggested next steps, one per line, such as changes that were tested on the refuting run. May be empty.
+    /// Suggested next steps, one per line, such as changes that were tested on the failing run. May be empty.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub next: Vec<String>,
     /// Why the search is incomplete, one line each. Unsimulated input and assumed values can also leave a proof
     /// undecided.
     pub undecided: Vec<String>,
-    /// The unsimulated input and assumed values that limit the result.
+    /// What the verdict does not cover: manifest contents that could not be simulated, and values that were assumed.
     #[serde(flatten)]
     pub caveats: Caveats,
     /// Problems that the cluster had before the upgrade.
@@ -79,8 +80,8 @@ pub struct Proof {
     pub checks: Vec<StaticFinding>,
     /// The stages of the search over seeds and faults, such as single faults and pairs of faults, in order.
     pub stages: Vec<ProofStage>,
-    /// Whether the search of a large cluster ended early, because a sample of single faults already showed the upgrade
-    /// to be unsafe. The lists of avoidable and unavoidable harm from faults may then be incomplete.
+    /// Whether the search ended after an initial sample of single faults, because that sample already made the upgrade
+    /// fail. This happens only for large clusters. The lists of harm from faults may then be incomplete.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub stopped_after_screening: bool,
     /// Whether the search first tried a sample of the single faults. The stored proof certificate records this.
@@ -92,12 +93,12 @@ pub struct Proof {
     pub weighed: Option<FailureProbability>,
     /// One hash over the digests of all simulation runs of the search, as 32 hexadecimal digits.
     pub digest: String,
-    /// If the search ran out of time, the number of time limit checks that passed first. The stored proof certificate
-    /// records it, so that verification stops at the same point.
+    /// If the search ran out of time, how often it had checked its time limit before that. The proof certificate
+    /// records this, so that verification stops at the same check.
     #[serde(skip)]
     pub over_after: Option<u64>,
-    /// The result of each batch of runs, in order, for the stored certificate. The JSON has only the result of
-    /// validating the search's shortcuts (early stopping and skipping equivalent faults).
+    /// The name and totals of each batch of simulation runs, in order, for the proof certificate. The JSON output has
+    /// only a summary of them: see [`ShortcutChecks`](super::shortcuts::ShortcutChecks).
     #[serde(rename = "shortcuts", serialize_with = "super::explore::shortcuts::serialize_early_stop_check")]
     pub batches: Vec<(String, RunTotals)>,
     /// The flaws and residual risks (avoidable and unavoidable harm from faults) of each batch that found some, for a
@@ -130,7 +131,7 @@ pub struct Scope {
     pub seeds: u64,
     /// The highest acceptable fraction of failing runs.
     pub bound: f64,
-    /// The confidence level at which the fraction of failing runs is tested against `bound`.
+    /// The confidence level of the statistical test that the fraction of failing runs is below `bound`.
     pub confidence: f64,
     /// The random seed shared by the runs that inject faults systematically rather than at random.
     pub enumerated_seed: u64,
@@ -175,8 +176,8 @@ pub struct ControlRunComparison {
 }
 
 impl ControlRunComparison {
-    /// One entry for each combination of fault kinds in these stages, ordered by the time at risk that the upgrade
-    /// adds, most first.
+    /// Compares each combination of fault kinds in `stages` with and without the upgrade. The combination to which the
+    /// upgrade adds the most time at risk of dropping requests comes first.
     pub(super) fn from_stages(stages: &[ProofStage]) -> Vec<ControlRunComparison> {
         let mut kinds: BTreeMap<&String, FaultTimeAtRisk> = BTreeMap::new();
         for (faults, ordinary) in stages.iter().flat_map(|stage| &stage.tally.ordinary) {
@@ -239,7 +240,7 @@ pub struct ProofStage {
     pub moments: Option<u64>,
     /// The number of combinations of fault kind and target.
     pub aimed: u64,
-    /// The stride: faults were injected only at every n-th candidate moment of the upgrade. 1 means all.
+    /// The stride: faults were injected at one in this many of the possible injection times. 1 means at all of them.
     pub every: u64,
     /// The number of possible fault injections, before equivalent ones or all but every n-th are skipped.
     pub placements_before: Option<u64>,
@@ -252,7 +253,8 @@ pub struct ProofStage {
     pub complete: bool,
     /// Whether the sequential test found the failure rate `below` or `above` the acceptable bound. `None` if neither.
     pub decision: Option<&'static str>,
-    /// The confidence interval of the fraction of runs that fail. It is valid regardless of when sampling stopped.
+    /// For randomly sampled runs, the confidence interval of the fraction that fail. It stays valid although sampling
+    /// stops as soon as the result is clear.
     pub rate: Option<[f64; 2]>,
     /// Totals, such as run counts and lost requests, over the simulation runs of this search stage.
     #[serde(flatten)]
@@ -279,8 +281,8 @@ impl ProofStage {
         }
     }
 
-    /// Builds the search stage for the runs that measured during which periods a fault breaks the upgrade. Used only if
-    /// those runs are the first to show that the upgrade is unsafe.
+    /// Builds a stage from the runs with randomly timed faults that measured when the upgrade is vulnerable. They form
+    /// a stage only if they failed although no other single fault did.
     pub(super) fn from_vulnerable_window_runs(tally: RunTotals, aimed: u64) -> ProofStage {
         ProofStage {
             rate: None,

@@ -39,8 +39,8 @@ struct ActorRunner {
     commands_before_restart: u32,
     client: ClientId,
     wait: Wakeups,
-    /// Whether this tool or controller is still waiting for the first cluster change, of any kind, since it last acted.
-    /// Later changes cannot wake it any sooner.
+    /// Whether any cluster change should wake this tool or controller at its next poll. Cleared by the first such
+    /// change, because later changes cannot wake it any sooner.
     polls_any_change: bool,
     /// Generation of the current wake-up timer. Timers of older generations are ignored.
     timer_generation: u32,
@@ -66,8 +66,8 @@ pub(super) struct ActorRunners {
     command_buffer: Orders,
     /// Whether the strategy has failed if it leaves nodes below the target version.
     must_reach_target_version: bool,
-    /// The controller that rebalances node groups across zones, stored here until it is first needed. Most runs never
-    /// start it.
+    /// The actor that rebalances node groups across zones. It joins `runners` only once rebalancing removes a node,
+    /// which most runs never do.
     zone_rebalancer: Option<ZoneRebalancer>,
 }
 
@@ -205,13 +205,14 @@ impl ActorRunners {
     pub(super) fn on_response(&mut self, actor: ActorId, command_id: u32, result: ApiResult, world: &mut World) {
         let driver = &mut self.runners[actor.index()];
         driver.pending_commands = driver.pending_commands.saturating_sub(1);
-        // Drop responses to commands that the tool issued before it restarted.
+        // A response to a command from before the upgrade tool's restart has a lower id, and is dropped.
         if let Some(command_id) = command_id.checked_sub(driver.commands_before_restart) {
             self.run_actor(actor.index(), &[CommandResponse { order: command_id, result }], world);
         }
     }
 
-    /// Crashes or restarts the upgrade tool if `disturbance` is such a fault or repair. Ignores any other disturbance.
+    /// Stops the upgrade tool if `disturbance` crashes it, and restarts the tool if `disturbance` repairs that crash.
+    /// Ignores any other disturbance.
     pub(super) fn crash_or_restart_upgrade_tool(
         &mut self,
         disturbance: Option<Disturbance>,
@@ -304,7 +305,7 @@ impl ActorRunners {
         let api = world.reported(driver.client, &mut self.static_pods);
         driver.wait = driver.actor.act(&world.view(api, &self.static_pods), answers, orders);
         if api.is_err() && world.may_answer(driver.client) {
-            // The next poll opens a new API connection, which may succeed although this connection failed.
+            // The API request failed, but a new connection may succeed. Wake the actor at its next poll to retry.
             let again = driver.wait.looks().map(|(poll, _)| poll.after(world.now()));
             let next = again.chain(driver.wait.alarm).min();
             driver.wait.alarm = next;
@@ -339,8 +340,8 @@ impl ActorRunners {
             world.order(actor, client, number, command);
         }
         if let Some(ended) = orders.ended.take() {
-            // Check for outdated nodes only after the upgrade tool's last commands have run, because they may remove
-            // old nodes.
+            // Check that all nodes reached the target version only now, after the upgrade tool's last commands above,
+            // because those commands may remove outdated nodes.
             let is_checked = actor_index == 0 && self.must_reach_target_version;
             let ended =
                 ended.and_then(|()| if is_checked { end_state::check_all_nodes_upgraded(world) } else { Ok(()) });
@@ -386,8 +387,8 @@ pub(super) fn append_blocker_root_causes(blocker_message: String, world: &World)
     let hooks: String = hooks.filter(|hook| !blocker_message.contains(hook)).map(|hook| format!("; {hook}")).collect();
     let quota = world.spec().apps.ids().find_map(|app| pre_upgrade_problems::describe_exceeded_quota(world, app));
     let causes: String = waiting.into_iter().chain(quota).map(|cause| format!("; {cause}")).collect();
-    // A webhook's eviction denial is a root cause if the pod still exists, or if the upgrade tool's error names the
-    // denial.
+    // Report a webhook's denial of an eviction only if it still matters: the pod still exists, or the upgrade tool's
+    // error names the denial.
     let denial = world.denied_evictions().find_map(|(webhook, pod)| {
         let label = world.store().pod_label(pod, world.spec());
         let is_cause = world.store().pods().now(pod).is_live()

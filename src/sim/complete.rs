@@ -30,7 +30,7 @@ pub fn run(scenario: &Scenario, seed: u64, watch: RunOptions<'_>) -> Result<Fini
     Simulation::new(scenario, seed, watch.trace)?.complete(scenario, watch)
 }
 
-/// How much of a run's outcome an internal caller needs. Such callers never read latencies or requests in flight.
+/// How much of a run's outcome is collected. Both levels omit latencies and requests in flight, which saves time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum OutcomeDetailLevel {
     /// Only the verdict and the aggregate statistics.
@@ -94,8 +94,8 @@ impl Simulation {
         if self.totals_only {
             return Ok(FinishedRun { outcome, trace });
         }
-        // A large cluster has many upgrade steps. To limit peak memory, copy the node names into one string and drop
-        // the cluster model before building the list of steps.
+        // A large cluster has many upgrade steps. To limit peak memory, keep only the node names, joined into one
+        // string, and free the cluster model before building the list of steps.
         let labels = self.world.cloud().instances().iter().map(|instance| instance.label.as_str()).collect_vec();
         let labels = labels.join("\n");
         let steps = self.statistics.steps;

@@ -50,8 +50,8 @@ impl FaultFreeReference {
         if scenario.runbook().is_some() {
             return Ok(None);
         }
-        // Never stop early with replicated applications: the comparison with the fault-free run ignores their leaders
-        // and replication lag.
+        // Runs with replicated applications must not stop early: the comparison with the fault-free run does not cover
+        // their leaders and replication lag.
         let has_hidden_state = !scenario.layout.operators.is_empty();
         if sums
             || has_hidden_state
@@ -85,7 +85,8 @@ impl FaultFreeReference {
     }
 }
 
-/// Whether a violation stems from past events, and so remains valid when the run is stopped early.
+/// Whether a violation can be trusted in a run that was stopped early. That is so if it records something that already
+/// happened, such as a lost request.
 fn violation_survives_early_stop(violation: &Reason) -> bool {
     [laws::ETCD_QUORUM, laws::NO_EXPOSURE, laws::NO_LOSS].contains(&violation.law.as_str())
 }
@@ -130,7 +131,7 @@ impl Simulation {
                 match since {
                     _ if !over || !fault_free_health.matches_fault_free_at_phase(begun, &self) => since = None,
                     None => since = Some((unit, now)),
-                    // Stop early: the upgrade is at a later step and the cluster still matches the fault-free run.
+                    // The cluster has matched the fault-free run at two upgrade steps in a row, so it has recovered.
                     Some(step) if goes_on(step, unit) => return self.stop_run_early(scenario),
                     Some(_) => {}
                 }
@@ -139,8 +140,8 @@ impl Simulation {
         Ok(Some((self.complete(scenario, watch)?, false)))
     }
 
-    /// Whether the run's only fault fires next and has no effect, because its target is absent or the rest of the
-    /// upgrade never encounters it. Such a run needs no recovery. May advance the run past the injection.
+    /// Whether the run's only fault is the next event and changes nothing, for example because its target does not
+    /// exist. The run can then stop at once. May advance the run past the injection.
     fn fault_has_no_effect(
         &mut self,
         scenario: &Scenario,
@@ -156,8 +157,8 @@ impl Simulation {
         }
         let events = self.event_count;
         self.advance(scenario, at + Span::nanos(1))?;
-        // The fault has no effect only if its injection was the sole event processed. Another event at the same instant
-        // could have created the fault's target.
+        // Require that the injection was the only event processed. Another event at the same instant could have created
+        // the fault's target, and so given the fault an effect.
         Ok(self.event_count == events + 1 && !self.has_active_faults(fault_free_health))
     }
 
@@ -173,8 +174,8 @@ impl Simulation {
         Ok(told.then_some((ended, true)))
     }
 
-    /// Whether the injected faults can still affect the run: an injection, an effective repair or a conntrack change is
-    /// pending. Stale conntrack entries drop requests once source ports are reused.
+    /// Whether the injected faults can still affect the run. They can while an injection, a repair that changes
+    /// something, or a conntrack change is pending. Stale conntrack entries drop requests once source ports are reused.
     fn has_active_faults(&self, fault_free_health: &FaultFreeReference) -> bool {
         self.faults.has_pending_non_noop_fault_event(|mends| {
             self.world.fault_has_no_further_effect(mends, &fault_free_health.final_world)

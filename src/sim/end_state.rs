@@ -32,8 +32,8 @@ struct GroupNodeCounts {
     outdated: u64,
 }
 
-/// Counts the nodes of each upgraded node group that still has nodes below the target version. The key `None` is the
-/// control plane, which counts only once one of its nodes is upgraded.
+/// For each node group that the upgrade left with outdated nodes, counts all its running nodes and the outdated ones.
+/// The key `None` is the control plane, which is included only if at least one of its nodes was upgraded.
 fn outdated_node_groups(world: &World) -> BTreeMap<Option<PoolId>, GroupNodeCounts> {
     let (spec, plane) = (world.spec(), &world.spec().control_plane);
     let running = || world.cloud().instances().iter().filter(|instance| instance.running);
@@ -52,10 +52,10 @@ pub(super) fn outdated_node_count(world: &World) -> u64 {
     outdated_node_groups(world).values().map(|tally| tally.outdated).sum()
 }
 
-/// Checks the work of an upgrade tool that has reported success.
+/// Checks that an upgrade tool which reported success brought all nodes to the target version.
 ///
 /// # Errors
-/// Counts the nodes that the tool left below the target version.
+/// A message with the number of outdated nodes in each node group.
 pub(super) fn check_all_nodes_upgraded(world: &World) -> Result<(), String> {
     let (spec, groups) = (world.spec(), outdated_node_groups(world));
     let total: u64 = groups.values().map(|tally| tally.outdated).sum();

@@ -404,8 +404,8 @@ fn max_duration_violation(
 
 /// How PodDisruptionBudgets blocked the upgrade, if they did. `blocker_message` says why it did not complete.
 fn classify_pdb_block(run: &Simulation, blocker_message: &str) -> Option<PdbBlock> {
-    // An upgrade tool that fails immediately never waits for an eviction, so only its error message shows the PDB
-    // problem.
+    // Search the upgrade tool's error message too. A tool that fails at once never waits for an eviction, so only that
+    // message shows that a PDB blocked it.
     let overlapping = blocker_message.contains(ApiError::SeveralBudgets.name());
     let rejected = unsatisfiable_pdb_error(run.world.spec()).is_some_and(|error| blocker_message.contains(&error));
     overlapping

@@ -39,8 +39,8 @@ pub(super) fn collect_workload_problems(run: &Simulation, ending: &UpgradeEnding
     }
     if let UpgradeEnding::Failed(why) | UpgradeEnding::Stalled(why) | UpgradeEnding::Horizon(why) = ending {
         record_workload_states_at_stop(run, &mut all);
-        // An operator may have moved the pod after the upgrade tool gave up. The webhook's eviction denial then appears
-        // only in the tool's last message.
+        // Also blame a webhook if the upgrade tool's final error names its eviction denial. That can be the only
+        // evidence, because an operator may have moved the pod after the tool gave up.
         for (_, webhook) in
             spec.webhooks.entries().filter(|(id, _)| why.contains(&describe_eviction_denial(*id, world)))
         {

@@ -39,9 +39,10 @@ pub(super) struct FaultInjector {
     /// Number of scheduled fault injections and repairs. Randomly recurring faults never end, so they are not counted.
     scheduled_count: u32,
     last_activity_at: Time,
-    /// Scheduled changes to the cluster that belong to no fault. Their ids count down from `u32::MAX`.
+    /// Cluster changes that are scheduled like faults but are not reported as faults. Their `FaultId`s count down from
+    /// `u32::MAX`.
     scripted_changes: Vec<ScriptedClusterChange>,
-    /// Predetermined injection times that replace the random ones of recurring faults at the start of the run.
+    /// Predetermined times for the first injections of randomly recurring faults, for rare-event estimates.
     fixed_times: Option<Arc<FixedInjectionTimes>>,
 }
 
@@ -110,7 +111,6 @@ impl FaultInjector {
         faults
     }
 
-    /// Each fault's kind and target, for reports.
     pub(super) fn fault_labels(&self, world: &World) -> Vec<String> {
         self.specs.iter().map(|spec| fault_label(spec, world)).collect_vec()
     }
@@ -149,7 +149,6 @@ impl FaultInjector {
         self.specs.iter().zip(&self.first_injection_and_count).filter_map(describe).collect_vec()
     }
 
-    /// Adds a fault that fires at `at`, or on its own trigger if `at` is `None`.
     pub(super) fn add_fault(&mut self, fault: FaultSpec, at: Option<Time>, world: &mut World) {
         self.random_streams.push(new_fault_random_stream(&self.specs, &fault, world));
         self.specs = self.specs.iter().cloned().chain([fault]).collect();
@@ -160,8 +159,6 @@ impl FaultInjector {
         }
     }
 
-    /// Adds a fault that fires at `at`, ordered among simultaneous events as if it had been queued after the first
-    /// `scheduled_event_count` events.
     pub(super) fn add_backdated_fault(
         &mut self,
         scheduled_event_count: u64,
@@ -206,20 +203,16 @@ impl FaultInjector {
         self.schedule_injection(fault_index, at, world);
     }
 
-    /// Sets predetermined injection times for randomly recurring faults early in the run. Call it before the run
-    /// starts.
     pub(super) fn set_fixed_injection_times(&mut self, arrivals: FixedInjectionTimes, world: &mut World) {
         self.fixed_times = Some(Arc::new(arrivals));
         self.resample_recurring_fault_times(world);
     }
 
-    /// Schedules a cluster change for time `at`. Reports do not list the change as an injected fault.
     pub(super) fn schedule_scripted_change(&mut self, at: Time, change: ScriptedClusterChange, world: &mut World) {
         world.effects().queue.push(at, Event::Fault(FaultId(u32::MAX - self.scripted_changes.len() as u32)));
         self.scripted_changes.push(change);
     }
 
-    /// Resamples the next injection times of randomly recurring faults from another seed. Other streams are unchanged.
     pub(super) fn reseed(&mut self, seed: u64, world: &mut World) {
         self.random_source = Draws::new(seed, Purpose::COUNT);
         self.resample_recurring_fault_times(world);
@@ -323,7 +316,8 @@ impl FaultInjector {
                 let at = world.now() + lasting;
                 world.effects().queue.push(at, Event::Repair(fault));
             }
-            // A fault that the cluster heals by itself can recur at once. A permanent fault never recurs.
+            // The fault has no repair event. If the cluster recovers from it unaided, as from a crashed process, it is
+            // over and may recur. Otherwise it is permanent and never recurs.
             None if !lasts => self.finish_fault(fault.index(), world),
             None => {}
         }

@@ -60,8 +60,9 @@ impl Simulation {
         }
     }
 
-    /// Returns the upgrade phases from `first_index` on, without repeats on the same node or node group. For a runbook,
-    /// each repeat is a different command, so it is kept with `unit` set to `None`.
+    /// The upgrade phases that have started, from the one at `first_index` on. A phase that repeats on the same node or
+    /// node group is left out. In a runbook, each repeat is a different command, so it is kept with `unit` set to
+    /// `None`.
     fn upgrade_phases_started_since(&self, first_index: usize) -> Vec<StartedPhase> {
         let steps = &self.statistics.steps;
         let of = |step: &crate::observe::figures::StepSpan| (self.to_fault_trigger_position(step.unit), step.phase);
@@ -93,8 +94,8 @@ impl Simulation {
         }
     }
 
-    /// Runs until `reached` holds and returns `Some(true)`. Returns `Some(false)` if the upgrade ends or the simulated
-    /// time limit passes first, and `None` if the event limit is reached.
+    /// Runs until the predicate `reached` is true, and then returns `Some(true)`. Returns `Some(false)` if the upgrade
+    /// ends or the simulated time limit passes first, and `None` if the event limit is reached first.
     ///
     /// # Errors
     /// If a simulator self-check fails.
@@ -168,9 +169,9 @@ impl Simulation {
         self.world.effects().queue.pushed()
     }
 
-    /// Adds a fault to a run that is paused just before `at`, so that many faults can share the run up to `at`. Among
-    /// simultaneous events, the fault is ordered as if it had been queued when
-    /// [`scheduled_event_count`](Simulation::scheduled_event_count) returned `scheduled_event_count`.
+    /// Adds a fault that fires at `at` to a run that is paused just before `at`. The result equals a run that had the
+    /// fault from the start, so that many faults can share one run up to `at`. For that, pass the value that
+    /// [`Simulation::scheduled_event_count`] had when such a run would have queued the fault.
     pub(crate) fn add_backdated_fault(&mut self, scheduled_event_count: u64, fault: FaultSpec, at: Time) {
         self.faults.add_backdated_fault(scheduled_event_count, fault, at, &mut self.world);
     }

@@ -51,8 +51,8 @@ impl Simulation {
                 self.add_client_failures_by_workload(group, harm, &mut workloads);
             }
         }
-        // If no workload's clients were disrupted, a run that computes only totals can skip the failovers and faults,
-        // which serve only to explain disruptions.
+        // The failovers and fault injections below serve only to explain disrupted clients. Skip collecting them if no
+        // client was disrupted and the caller needs only totals.
         if self.totals_only && workloads.is_empty() {
             return RunClientImpact::default();
         }

@@ -22,7 +22,7 @@ pub(super) fn nodes_by_group_position(world: &World, group: Option<PoolId>) -> V
             None => {}
         }
     }
-    // Added nodes may outnumber the terminated nodes that they stand in for, so prefer those with the most pods.
+    // There may be more surge nodes than vacated positions. Fill the positions with the nodes that run the most pods.
     added.dyn_sort_by_key(|node| Reverse(world.store().pods_on(*node).len()));
     let is_vacated = |node: &&mut NodeId| !instances[**node].running && !world.is_powered(**node);
     for (occupant, node) in positions.iter_mut().flatten().filter(is_vacated).zip(added) {

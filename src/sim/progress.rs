@@ -35,7 +35,8 @@ impl UpgradeProgress {
             return false;
         };
         let Some(is_pending) = self.is_node_pending.get_mut(node.index()) else { return false };
-        // A surge launch is not progress: kOps reports it on the detached old node, which is drained much later.
+        // Launching a surge node does not count as progress. kOps reports that launch as a phase of the detached old
+        // node, which it drains much later.
         let instance = &world.cloud().instances()[node];
         let is_surging = matches!(trace_event, Fact::StepBegan { .. }) && instance.detached && instance.running;
         let advances = !is_surging && std::mem::take(is_pending);

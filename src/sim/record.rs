@@ -71,7 +71,7 @@ impl TraceRecorder {
         }
     }
 
-    /// Builds the finished trace, with human-readable names.
+    /// Builds the finished trace. `faults` has the display name of each fault.
     pub(super) fn into_trace(self, world: &World, faults: Vec<String>) -> Trace {
         let event = |place: usize| self.records[place].event;
         let begins = |place: &usize| *place == 0 || event(place - 1) != event(*place);
@@ -97,7 +97,7 @@ impl TraceRecorder {
 /// The most request rate changes that a trace keeps. Periodic traffic over many days has more than a chart can show.
 const MAX_TRACED_REQUEST_RATE_CHANGES: usize = 10_000;
 
-/// The total request rate of all clients, at each time that it changes.
+/// The request rate summed over all clients, with one entry for each time at which it changes.
 fn total_request_rate_timeline(world: &World) -> Vec<(Time, Rate)> {
     let groups = &world.spec().groups;
     let all = |at: Time| groups.iter().fold(0_u64, |sum, group| sum.saturating_add(group.rate_at(at).micros()));

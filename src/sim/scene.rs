@@ -15,8 +15,8 @@ use crate::world::store::{Component, NodeReady};
 // The names of earlier releases.
 pub use self::{FaultTargetState as Situation, RunSnapshot as Scene, equivalence_classes as likeness};
 
-/// Cap on the number of Ready peers (pods or nodes) when fault targets are compared for equivalence: a workload with
-/// two other Ready pods keeps serving.
+/// When fault targets are compared, counts of other Ready pods or nodes are capped at this value. Higher counts are
+/// treated alike, because a workload with two other Ready pods keeps serving.
 pub(super) const READY_PEER_POD_OR_NODE_CAP: u32 = 2;
 
 /// The upgrade status of a node.
@@ -26,7 +26,7 @@ pub enum Progress {
     Ahead,
     /// An upgrade phase is in progress on the node.
     UnderWay,
-    /// The node's latest upgrade phase has ended.
+    /// The upgrade has worked on the node, and no phase is in progress on it now.
     Behind,
 }
 
@@ -44,13 +44,12 @@ pub enum FaultTargetState {
         progress: Progress,
         /// The fewest Ready pods that any workload on this node has on other nodes.
         elsewhere: u32,
-        /// Equivalence class IDs of this node's least redundant workloads: those with the fewest Ready pods on other
-        /// nodes.
+        /// The equivalence classes of the workloads on this node that have the fewest Ready pods on other nodes.
         apps: Vec<u32>,
     },
     /// The fault's target is a pod of a workload.
     Pod {
-        /// The id that the pod's workload shares with all workloads that behave equivalently.
+        /// The equivalence class of the pod's workload. Workloads in one class have nearly the same configuration.
         app: u32,
         /// Whether the pod that a fault would target is Ready.
         ready: bool,
@@ -61,7 +60,7 @@ pub enum FaultTargetState {
         /// For a pod with a zonal volume, the number of other Ready nodes in its pool and zone.
         neighbours: u32,
     },
-    /// A workload: the id that it shares with all equivalent workloads, and its number of Ready pods.
+    /// The fault's target is a whole workload. Holds the workload's equivalence class and its number of Ready pods.
     App(u32, u32),
     /// The fault's target is a control-plane node.
     Master {
@@ -72,7 +71,7 @@ pub enum FaultTargetState {
         /// Number of serving etcd members, not counting the one on the targeted control-plane node.
         others: u32,
     },
-    /// A fault target that is unique or absent, and so has no state to compare with other targets.
+    /// The fault's target has no peers to be compared with, such as the etcd leader, or does not exist now.
     Alone,
 }
 

@@ -38,7 +38,7 @@ const MIN_UPGRADE_STALL_TIMEOUT: Span = Span::mins(10);
 /// backs off from its group for up to 30 min. Node auto-repair drains for an hour.
 const MAX_BACKGROUND_CONTROLLER_CYCLE: Span = Span::mins(60);
 
-/// The event number given to trace events that occur before the first or after the last simulation event.
+/// The event number for trace events that no simulation event caused: those of the initial state and of the run's end.
 const NO_EVENT_ID: u64 = u32::MAX as u64;
 
 /// Options for tracing, monitoring and cancelling a run.
@@ -202,7 +202,7 @@ impl Simulation {
             seed,
             events_at_instant: (Time::ZERO, 0),
         };
-        // Pass the trace events that describe the initial state to the observers.
+        // Creating the cluster emitted trace events for its initial state. Pass them to the statistics and the trace.
         let pushed = simulation.world.effects().queue.pushed();
         simulation.update_stats_and_trace(NO_EVENT_ID, pushed)?;
         simulation.check_custom_invariants(NO_EVENT_ID);
@@ -458,7 +458,7 @@ fn pdb_healthy_pod_requirements(spec: &Spec) -> Arc<[PdbDemand]> {
 pub fn settles_within(spec: &Spec) -> Span {
     let most = |dist: &Dist| dist.max().unwrap_or_else(|| dist.quantile(Ratio::from_ppm(999_999)));
     let machine = |machine: &MachineSpec, group: &NodeGroupSpec| {
-        // A node group retries a failed launch after a back-off, so add that back-off to the replacement time.
+        // Start with the longest back-off after which a node group retries a failed instance launch.
         group.retry.1
             + most(&machine.shutdown)
             + most(&machine.launch)

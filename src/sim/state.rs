@@ -5,13 +5,14 @@ use super::simulation::Simulation;
 use crate::world::ids::{AppId, NodeId};
 use crate::world::store::{Component, NodeReady};
 
-/// How closely the pods must match those of the fault-free run for a run to count as recovered.
+/// How closely a run with a fault must match the fault-free run's Ready pods to count as recovered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RecoveryCheckGranularity {
-    /// Recovery requires the fault-free run's Ready pod counts per node, on nodes with the same upgrade status.
+    /// A run has recovered once each workload has as many Ready pods per node as in the fault-free run, on nodes with
+    /// the same upgrade status.
     PodsPerNode,
-    /// Recovered means that no workload has fewer Ready pods or less redundancy than in the fault-free run. Used for
-    /// large clusters, where a fault always moves some pods to other nodes, as another seed would.
+    /// A run has recovered once no workload has fewer Ready pods, or less redundancy, than in the fault-free run. Used
+    /// for large clusters, where a fault always leaves some pods on different nodes.
     WorkloadRedundancy,
 }
 
@@ -42,8 +43,8 @@ enum WorkloadHealth {
 /// For each node that hosts a workload: its upgrade status and the workload's Ready pods on it. Sorted.
 type PodsPerNode = Vec<(Progress, u32)>;
 
-/// A workload's Ready pod count, now and after the loss of any one node that still awaits its upgrade. The second count
-/// is capped at `READY_PEER_POD_OR_NODE_CAP`.
+/// A workload's number of Ready pods, and how many would remain if any one node that still awaits its upgrade were
+/// lost. The second number is capped at two.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct WorkloadRedundancy {
     ready_pods: u32,

@@ -1,7 +1,7 @@
-//! Extends the search for fixes to avoidable harm that one injected fault causes.
+//! Searches for changes that let an upgrade tolerate one injected fault (`advise --faults 1`).
 //!
-//! A full search over seeds and faults finds that harm. Each candidate fix is then tested by injecting the fault kinds
-//! involved at every candidate time. A second full search confirms the result.
+//! A full search over seeds and faults first finds the harm that a better upgrade plan could avoid. Each candidate fix
+//! is then tested by injecting only the fault kinds that caused this harm. Another full search confirms the result.
 
 use serde::Serialize;
 
@@ -17,10 +17,11 @@ use crate::prove::runs::batch::SearchFailure;
 use crate::scenario::Scenario;
 use crate::sim::outcome::Verdict;
 
-/// The most full fault searches to run after the first. Each can reveal avoidable harm that earlier problems hid.
+/// How often the search over seeds and faults is repeated after applying fixes. Each repeat can reveal harm that the
+/// problems just fixed had hidden.
 const MAX_FOLLOW_UP_FAULT_SEARCHES: usize = 4;
 
-/// The results of the default search over seeds and faults, with one fault per run.
+/// How the scenario with the advised changes fares when one fault is injected per run.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct SingleFaultResults {
@@ -43,8 +44,8 @@ pub(super) struct FaultToleranceFixResult {
 }
 
 impl FixSearch<'_, '_> {
-    /// Adds the changes that remove the flaws (avoidable harm from faults) of `state`, which must already pass without
-    /// faults.
+    /// Extends the changes in `state` until the upgrade tolerates one injected fault, as far as possible. `state` must
+    /// already pass without faults.
     pub(super) fn fix_avoidable_fault_harm(
         &mut self,
         state: &mut TestedScenarioChanges,
@@ -103,7 +104,7 @@ impl FixSearch<'_, '_> {
         flaws::diagnose_fault_harms(plan, &ask, &proof, self.runner.stop_flag())
     }
 
-    /// Adds the results of the search with one injected fault to advice that already passes without faults.
+    /// Adds to `advice` the verdict under one injected fault, and the problems that remain under it.
     pub(super) fn add_single_fault_proof_results(
         &self,
         advice: &mut Advice,

@@ -42,10 +42,11 @@ pub struct AdviseOptions {
     pub seeds: u64,
     /// Scenario paths that must not change, such as `app.web.replicas` or `strategy`.
     pub keep: Vec<String>,
-    /// The limit on simulation events for confirming the advice; fewer seeds are used to stay within it. Events count
-    /// several times in a cluster with many client groups, where they take longer. `None` means all seeds.
+    /// The limit on simulation events for confirming the advised changes; fewer seeds are used to stay within it. In a
+    /// cluster with many simulated clients, each event is slower and counts as several. `None` means no limit.
     pub events: Option<u64>,
-    /// If above 0, the advised changes must also pass the default search with one injected fault.
+    /// If above 0, the advised changes must also let the upgrade tolerate one injected fault, as `rollproof prove`
+    /// tests it.
     pub faults: u32,
 }
 
@@ -57,7 +58,7 @@ impl Default for AdviseOptions {
 
 /// The most simulation events of a run for which [`quick_advice`] can suggest a fix in about a second.
 pub const SHORT_RUN: u64 = 150_000;
-/// The most seeds on which candidate fixes are compared at first. Runs longer than [`SHORT_RUN`] get fewer seeds.
+/// The most seeds on which the search for fixes starts. It uses fewer if a run has more than [`SHORT_RUN`] events.
 const MAX_INITIAL_ADVICE_SEEDS: u64 = 4;
 /// The fewest seeds on which the advised changes are confirmed, however long a run takes.
 const MIN_FIX_CONFIRMATION_SEEDS: u64 = 8;
@@ -65,7 +66,7 @@ const MIN_FIX_CONFIRMATION_SEEDS: u64 = 8;
 const SLOW_START_SEED_STRIDE: usize = 4;
 /// The number of seeds that run between two checks for new problems while the advice is confirmed.
 const SEEDS_PER_CONFIRM_BATCH: usize = 16;
-/// The most times that the search for fixes resumes because a confirming seed shows a new problem.
+/// How often the search for fixes is repeated because the fixes failed on a seed that was meant to confirm them.
 const MAX_FIX_SEARCH_RESUMPTIONS: usize = 3;
 /// The most failing seeds that are added to the search for fixes after each failed attempt to confirm the fixes.
 const MAX_SEEDS_ADDED_PER_FIX_SEARCH_RETRY: usize = 2;
@@ -103,7 +104,8 @@ pub fn advise(plan: &Scenario, asked: &AdviseOptions, work: &mut ExecOptions<'_>
     if let Some(hardened) = hardened {
         search.add_single_fault_proof_results(&mut advice, plan, &state, hardened);
     }
-    // Skip measuring each change's effect if some are for fault tolerance: fault-free runs make those look useless.
+    // Measure the effect of each change only if runs are short and no change is for fault tolerance. The measurement
+    // uses fault-free runs, in which such a change would look useless.
     if search.trial_runner.weighted_events_per_run() <= SHORT_RUN && !had_flaws {
         search.measure_without_each_change(&state, &mut advice.changes)?;
     }
@@ -152,8 +154,8 @@ impl FixSearch<'_, '_> {
                 return Ok((state, confirmed));
             }
             resumptions += 1;
-            // With few seeds, also fix similar workloads. Fixing only the workloads that failed on those seeds would
-            // leave no unused seed to confirm the result.
+            // If there are few seeds, also fix the workloads that are configured like a failing one. Otherwise the
+            // search would use up all seeds to find failing workloads, and leave none to confirm the fixes.
             self.fixes_similar_workloads |= all_seeds.len() <= 2 * SEEDS_PER_CONFIRM_BATCH
                 && self.trial_runner.weighted_events_per_run() > SHORT_RUN / MAX_INITIAL_ADVICE_SEEDS;
             self.seeds.extend(new_seeds);
@@ -170,7 +172,8 @@ impl FixSearch<'_, '_> {
         unchanged: &TestedScenarioChanges,
         state: TestedScenarioChanges,
     ) -> Result<TestedScenarioChanges, SearchFailure> {
-        // An upgrade that was blocked never reached its later problems, so those are not regressions.
+        // If the unchanged scenario blocks the upgrade, it hides all later problems. New problems then do not count as
+        // regressions.
         let was_blocked = unchanged.normal_start.problems.values().any(|problem| problem.severity == Severity::Blocks);
         let is_no_worse = |state: &TestedScenarioChanges| {
             let is_serious =
@@ -221,8 +224,8 @@ impl FixSearch<'_, '_> {
         Ok((confirmed, Vec::new()))
     }
 
-    /// Measures each advised change's effect by simulating without it, and stores the results in `needed`. One set of
-    /// runs omits a scenario key for all workloads at once.
+    /// Simulates the advice without each of its changes, and stores the results in each change's `without` field. To
+    /// save runs, one scenario key is omitted for all workloads at once.
     fn measure_without_each_change(
         &self,
         state: &TestedScenarioChanges,

@@ -28,7 +28,8 @@ pub(super) fn problems_inferred_from_peers(
 ) -> Vec<ProblemInferredFromPeer> {
     let (plan, likeness) = (index.plan, equivalence_classes(&index.plan.spec));
     let class = |app: AppId| (likeness[app], plan.layout.workload_layout(app).eligibility_class);
-    // Blocked drains and missing pods depend on scheduling rules and capacity, so similar workloads may not share them.
+    // Infer only temporary outages and request errors. Blocked drains and missing pods depend on scheduling and
+    // capacity, so a similar workload may not have them.
     let is_transient = |problem: &&Problem| {
         matches!(problem.severity, Severity::Outage | Severity::Errors)
             && problem.evidence.ready_pods_if_unavailable.is_none()

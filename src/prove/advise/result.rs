@@ -16,7 +16,7 @@ use crate::sim::findings::Finding;
 use crate::sim::outcome::{LIMIT, ScenarioId, Verdict};
 use crate::sim::{MODEL_VERSION, Outcome};
 
-/// The results of a scenario on the seeds that were simulated.
+/// A scenario's results over several seeds: how many failed, the requests lost, and the worst duration and cost.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
 pub struct SeedResults {
     /// The number of seeds that were simulated.
@@ -68,10 +68,10 @@ pub struct AdvisedChange {
     pub about: &'static str,
     /// The drawback of the change, such as `more pods to run`.
     pub cost: &'static str,
-    /// The equivalent field of a manifest; empty if there is none.
+    /// The Kubernetes manifest field that corresponds to the changed scenario key. Empty if there is none.
     pub field: &'static str,
-    /// The workload's results without this change, with slow start-ups if those are worse. `seeds` is 0 if this was not
-    /// simulated, as for large clusters.
+    /// The workload's results with all advised changes except this one. They come from the runs with slow pod start-ups
+    /// if more of those fail. `seeds` is 0 if this was not simulated, as for large clusters.
     pub without: SeedResults,
 }
 
@@ -79,12 +79,13 @@ pub struct AdvisedChange {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Fix {
-    /// The problem before the changes. Its `fix` lists the changes in words.
+    /// The problem as it was before the advised changes. The finding's `fix` field describes those changes.
     #[serde(flatten)]
     pub finding: Finding,
     /// The scenario key ([`AdvisedChange::path`]) of each change, such as `app.web.pre_stop`.
     pub paths: Vec<String>,
-    /// Whether the problem occurs only if pods start more slowly, or exit sooner, than assumed.
+    /// Whether the problem appeared only in the pessimistic runs, in which pods start slowly and exit at once on
+    /// SIGTERM.
     pub only_with_slow_start: bool,
     /// If set, the problem was not observed in this workload but in the named one, which is configured alike. Only
     /// advice for large clusters, which is tested on few seeds, has such fixes.
@@ -123,7 +124,7 @@ pub struct Advice {
     pub strategy: String,
     /// The verdict on the scenario with the changes.
     pub verdict: Verdict,
-    /// The unsimulated input and assumed values that limit the result.
+    /// What the verdict does not cover: manifest contents that could not be simulated, and values that were assumed.
     #[serde(flatten)]
     pub caveats: Caveats,
     /// Problems that the cluster had before the upgrade.
@@ -135,7 +136,8 @@ pub struct Advice {
     pub after: SeedResults,
     /// The results with the changes if pods take 60 s to start. `seeds` is 0 if that was not simulated.
     pub slow_start: SeedResults,
-    /// The results with one injected fault. `None` if they were not requested, or the scenario fails without faults.
+    /// The results with one injected fault per run. `None` unless `--faults` was given and the changed scenario passes
+    /// without faults.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub with_faults: Option<super::SingleFaultResults>,
     /// The advised changes, starting with the changes for the worst problem.
@@ -166,7 +168,8 @@ impl Advice {
     }
 }
 
-/// A candidate fix's results for one workload or invariant. Uses the slow-start runs if more of those fail.
+/// The failing seeds, lost requests and time at risk of one workload or invariant under the changes in `state`. They
+/// come from the runs with slow pod start-ups if more of those fail.
 pub(super) fn fix_results_for_problem(subject: &ProblemSubject, state: &TestedScenarioChanges) -> SeedResults {
     let of = |tried: &MultiSeedResults| {
         let evidence = tried.problems.get(subject).map(|problem| &problem.evidence);
@@ -199,8 +202,8 @@ fn finding_for_all_seeds(index: &ScenarioIndex<'_>, original_scenario: &Scenario
 }
 
 impl FixSearch<'_, '_> {
-    /// Builds the advice, except for the parts that need further simulations. `original_scenario` supplies the
-    /// workloads' source locations.
+    /// Builds the advice from the results before the changes (`unchanged`) and after them (`state`, `confirmed`). The
+    /// caller adds the caveats, the results with faults and the effect of each single change.
     pub(super) fn build_advice(
         &self,
         original_scenario: &Scenario,

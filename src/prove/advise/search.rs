@@ -24,15 +24,16 @@ use crate::world::ids::AppId;
 const MAX_FIX_SEARCH_ROUNDS: usize = 12;
 /// The most values that are tried for one scenario key.
 const MAX_TRIED_VALUES_PER_KEY: usize = 3;
-/// A change helps only if omitting it raises the time at risk of dropping requests by more than 50% plus this margin.
-/// An estimate of the noise between two runs that differ in unrelated settings.
+/// A change is judged to help only if, without it, the time at risk of dropping requests rises by more than 50% plus
+/// this margin. An estimate of the noise between two runs that differ in unrelated settings.
 const REQUEST_RISK_TIME_NOISE_MARGIN: Span = Span::millis(100);
 
-/// A set of changes with its results on the search's seeds.
+/// A candidate set of scenario changes, with the results of simulating it.
 #[derive(Clone, Debug)]
 pub(super) struct TestedScenarioChanges {
     pub(super) steps: Vec<ScenarioFixStep>,
-    /// The drain blockers that no change removes. They are simulated as removed, so that the other fixes can be tested.
+    /// The workloads that block node drains and that no change fixes. Their pods are made evictable in the simulation,
+    /// so that the other fixes can be tested.
     pub(super) unfixed_drain_blockers: BTreeMap<AppId, Problem>,
     /// The scenario with `steps` applied and without the `unfixed_drain_blockers`.
     pub(super) scenario: Scenario,
@@ -82,14 +83,14 @@ pub(super) struct FixSearch<'p, 'w> {
     /// The seeds on which candidate fixes are compared. Seeds are only ever appended.
     pub(super) seeds: Vec<u64>,
     cached_results: RefCell<BTreeMap<CandidateFixCacheKey, ResultsByStartUp>>,
-    /// Whether a standard fix is also applied to the workloads that are configured alike.
+    /// Whether a standard-practice fix for one workload is also applied to the workloads with the same configuration.
     pub(super) fixes_similar_workloads: bool,
-    /// Maps each workload that was fixed only as a precaution to the similar workload that showed the problem.
+    /// For each workload that was fixed only because it is configured like a failing one, that failing workload.
     pub(super) similar_workloads: BTreeMap<ProblemSubject, AppId>,
-    /// The values that were tried, by scenario key.
+    /// The TOML values that candidate fixes have already tried, by scenario key.
     tried_values: BTreeMap<String, Vec<String>>,
     pub(super) original_problems: BTreeMap<ProblemSubject, Problem>,
-    /// The workloads and invariants whose changes were withdrawn, each with the reason.
+    /// For each workload or invariant whose suggested fix was abandoned, the reason to show to the user.
     pub(super) withdrawal_reasons: BTreeMap<ProblemSubject, String>,
     /// The fault kinds that each candidate fix must also tolerate.
     pub(super) fault_kinds: Vec<&'static crate::fault::FaultEntry>,
@@ -267,7 +268,8 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         if let Some(next) = self.evaluate_candidate(all(), &blockers)? {
             return Ok(Some(next));
         }
-        // The candidate fix could not be simulated. Usually its added replicas do not fit, so retry with more nodes.
+        // The scenario with the fixes could not be simulated, usually because the added replicas do not fit. Retry with
+        // a larger node pool.
         let changed = self.trial_runner.scenario_with_steps(&all());
         let nodes = changed.and_then(|changed| ScenarioIndex::new(&changed).grow_node_pool_change(None));
         if let Some((nodes, step)) = nodes.filter(|nodes| !self.changes_protected_key(nodes)).zip(added.first()) {
@@ -309,7 +311,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         steps
     }
 
-    /// Returns the first of a problem's candidate fixes (`remedy`) that `--keep` allows and that is still untried.
+    /// The first set of changes in `remedy` that `--keep` allows and that has not been tried yet.
     fn next_untried_fix_step(&self, subject: &ProblemSubject, remedy: Remedy) -> Option<ScenarioFixStep> {
         if self.withdrawal_reasons.contains_key(subject) {
             return None;
@@ -372,7 +374,8 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         Ok(state)
     }
 
-    /// Removes the optional changes that do not help, one scenario key at a time, starting with the latest key.
+    /// Removes the advised changes without which the results are no worse, one scenario key at a time, newest first.
+    /// Changes that are standard practice are always kept.
     fn remove_useless_fix_steps(
         &mut self,
         mut state: TestedScenarioChanges,
@@ -400,7 +403,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
                 false => is_needed_by_any,
             };
             let (needed, useless): (Vec<_>, Vec<_>) = state.steps.iter().cloned().partition(is_needed);
-            // Forget that the removed changes were tried, because they may help on additional seeds.
+            // Mark the removed changes as untried again, because they may help on seeds that are added later.
             for change in useless.iter().flat_map(|step| &step.changes) {
                 self.tried_values.remove(&change.path());
             }

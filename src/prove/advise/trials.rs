@@ -26,7 +26,7 @@ pub(super) struct ScenarioFixStep {
     pub(super) subject: ProblemSubject,
 }
 
-/// The changes in effect. A later step overrides an earlier one's value for the same key.
+/// The scenario changes of all `steps`. If several steps set the same key, only the last value is kept.
 pub(super) fn effective_changes(steps: &[ScenarioFixStep]) -> Vec<&SettingChange> {
     let mut seen = BTreeSet::new();
     let latest_first = steps.iter().flat_map(|step| &step.changes).rev();
@@ -97,8 +97,8 @@ pub(super) struct ScenarioSeeds<'a> {
     pub(super) seeds: &'a [u64],
 }
 
-/// Scales a run's estimated cost: an event counts once more for every this many client groups (sets of simulated
-/// clients). Node and endpoint changes take longer with more groups. An estimate from the `clusters` benchmark.
+/// Events are slower in a cluster with many groups of simulated clients. So each event counts once more toward a run's
+/// cost for every this many groups. An estimate from the `clusters` benchmark.
 const CLIENT_GROUPS_PER_EVENT_WEIGHT: u64 = 16;
 
 pub(super) struct CandidateFixRunner<'p, 'w> {
@@ -114,8 +114,8 @@ impl<'p, 'w> CandidateFixRunner<'p, 'w> {
         CandidateFixRunner { scenario: plan, scenario_toml, runner, max_events_per_run: Cell::new(1) }
     }
 
-    /// The cost of the longest run so far, in simulation events of a small cluster. Unlike time, this is the same on
-    /// every machine.
+    /// The number of simulation events in the longest run so far, scaled up for clusters whose events are slower. It
+    /// measures a run's cost and, unlike wall-clock time, is the same on every machine.
     pub(super) fn weighted_events_per_run(&self) -> u64 {
         let weight = 1 + self.scenario.spec.groups.len() as u64 / CLIENT_GROUPS_PER_EVENT_WEIGHT;
         self.max_events_per_run.get().saturating_mul(weight)
@@ -166,8 +166,8 @@ impl<'p, 'w> CandidateFixRunner<'p, 'w> {
     }
 }
 
-/// Returns a pessimistic copy of the scenario: `apps` start slowly, and workloads that were only assumed to ignore
-/// SIGTERM exit on it. `None` if that changes nothing.
+/// Returns a pessimistic copy of the scenario, in which the pods of `apps` start slowly. Workloads that were only
+/// assumed to ignore SIGTERM exit on it instead. `None` if the copy would equal the scenario.
 pub(super) fn with_slow_start(plan: &Scenario, apps: impl Iterator<Item = AppId>) -> Option<Scenario> {
     let index = ScenarioIndex::new(plan);
     let is_slower =

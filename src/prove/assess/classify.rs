@@ -23,8 +23,8 @@ use crate::sim::outcome::{LIMIT, Verdict};
 use crate::sim::{Outcome, RunError};
 use crate::world::ids::AppId;
 
-/// How many of the most harmful control runs (same faults, no upgrade) are repeated, in rotation, with the upgrade's
-/// leader failovers and API reconnections.
+/// The upgrade's leader failovers and API reconnections are replayed in at most this many control runs (same faults, no
+/// upgrade), chosen for doing the most harm.
 const MAX_REPLAYED_CONTROL_RUNS: usize = 3;
 
 pub(crate) fn scenario_limits_time_at_risk(plan: &Scenario, fault_count: u32) -> bool {
@@ -35,8 +35,8 @@ pub(crate) fn scenario_limits_time_at_risk(plan: &Scenario, fault_count: u32) ->
 pub(crate) struct HarmClassifier {
     control_runs: ControlRuns,
     objective: Objective,
-    /// Invariants that `[objective.faults.N]` limits. Violating one counts even if the faults also do so without an
-    /// upgrade.
+    /// The invariants for which `[objective.faults.N]` sets a limit. Violating one fails the plan even if the same
+    /// faults also violate it without an upgrade.
     explicitly_limited_invariants: BTreeSet<&'static str>,
     /// The workloads whose findings the scenario accepts, each with the accepted severity.
     accepted_findings: BTreeSet<(AppId, Severity)>,
@@ -44,7 +44,7 @@ pub(crate) struct HarmClassifier {
     at_risk_time_limits: BTreeMap<AppId, Span>,
     /// Whether harm from faults that no upgrade plan can avoid also makes the plan fail.
     fails_on_residual_risk: bool,
-    /// Whether a provider runs the control plane and the input says nothing about it.
+    /// Whether the control plane is managed by a provider, so that its size and failover times are only assumed.
     is_control_plane_assumed: bool,
 }
 
@@ -84,11 +84,11 @@ struct RunToClassify<'r> {
     stop: &'r AtomicBool,
 }
 
-/// The worst harm in the control runs (same faults, no upgrade) of one run.
+/// The worst harm that a run's faults do without an upgrade, with which that run is compared.
 struct HarmInControlRuns {
     without_upgrade: WorstHarm,
-    /// The worst harm to clients in the runs without an upgrade. Includes the runs that reproduce the leader changes
-    /// and API reconnections in `failovers`.
+    /// The worst harm in the same runs without an upgrade, and in further runs that also replay the upgrade's leader
+    /// failovers and API reconnections.
     with_replayed_failovers: WorstHarm,
     failovers: Vec<ControlPlaneFailover>,
 }
@@ -120,7 +120,8 @@ impl HarmClassifier {
         }
     }
 
-    /// Removes the violations that do not refute the plan from `outcome`, and updates its verdict.
+    /// Removes from `outcome` the invariant violations that are not the upgrade plan's fault, and updates its verdict.
+    /// Those are violations that the same faults also cause without an upgrade, or that no upgrade plan can avoid.
     pub(crate) fn classify(
         &self,
         outcome: &mut Outcome,
@@ -172,8 +173,9 @@ impl HarmClassifier {
         Ok(HarmClassification { harm_without_upgrade: Some(sample.worst.cluster_harm.clone()), violations })
     }
 
-    /// Builds the pass criteria for a counterexample file. Fixed limits replace the comparison with control runs (same
-    /// faults, no upgrade). A run with `time_at_risk` of dropping requests still exceeds them.
+    /// Builds the pass criteria for a counterexample file, which is replayed without control runs (same faults, no
+    /// upgrade). Their harm, `control_cost`, becomes a fixed limit. `time_at_risk` is that of the failing run, which
+    /// must still exceed the limit.
     pub(crate) fn counterexample_objective(
         &self,
         control_cost: &ControlRunHarm,
@@ -184,8 +186,9 @@ impl HarmClassifier {
             let limit =
                 |allowed: Span| control_cost.tolerated_time_at_risk_ns().map(|most| allowed + Span::nanos(most));
             let limit = objective.max_exposed.and_then(limit);
-            // The counterexample's pass criteria limit only the cluster-wide time at risk of dropping requests. If only
-            // one workload exceeded its limit, keep the fault-free limit so that the replay still fails.
+            // A counterexample can limit only the whole cluster's time at risk of dropping requests. Raise that limit
+            // only if the run still exceeds it. Otherwise, as when just one workload did worse, the replay would no
+            // longer fail.
             if time_at_risk.is_none_or(|time_at_risk| limit.is_some_and(|limit| time_at_risk > limit)) {
                 objective.max_exposed = limit;
             }
@@ -201,8 +204,8 @@ impl HarmClassifier {
         laws::find(invariant).is_some() && !self.explicitly_limited_invariants.contains(invariant)
     }
 
-    /// Whether all faults hit a managed control plane that the input does not describe, and the only harm beyond a run
-    /// without an upgrade is time at risk of dropping requests.
+    /// Whether the harm in `flaws` is attributed to the cloud provider. That requires that all faults hit a managed
+    /// control plane whose settings are only assumed, and that the harm is only time at risk of dropping requests.
     fn is_managed_control_plane_risk(&self, faults: &[InjectedFault<'_>], flaws: &[HarmBeyondControlRuns]) -> bool {
         self.is_control_plane_assumed
             && !flaws.is_empty()
@@ -249,8 +252,9 @@ impl HarmClassifier {
         let accepts = |severity| excess.app.is_none_or(|app| self.accepted_findings.contains(&(app, severity)));
         let is_accepted =
             accepts(Severity::Outage) || excess.measure == HarmMetric::TimeAtRisk && accepts(Severity::Errors);
-        // Ignore harm that the scenario accepts. If it accepts any, also ignore the cluster-wide time at risk of
-        // dropping requests, because that includes the accepted workloads.
+        // Ignore a workload's harm if the scenario accepts that finding (`--accept`). If any workload has an accepted
+        // finding or its own limit, also ignore the cluster-wide time at risk of dropping requests, which includes that
+        // workload.
         if is_accepted && !self.accepted_findings.is_empty()
             || excess.app.is_none() && !self.at_risk_time_limits.is_empty()
         {
@@ -264,8 +268,8 @@ impl HarmClassifier {
         !never_recovers && excess.observed > limit
     }
 
-    /// Called when `run` does more harm than `standard_controls`, the default control runs (same faults, no upgrade).
-    /// Searches for further control runs that do as much harm as `run`.
+    /// Runs further control runs (same faults, no upgrade) to see whether any does as much harm as `run`. Called when
+    /// `run` is worse than all of `standard_controls`, the control runs that every fault gets.
     fn compare_with_control_runs(
         &self,
         run: RunToClassify<'_>,
@@ -273,7 +277,8 @@ impl HarmClassifier {
     ) -> Result<HarmInControlRuns, RunError> {
         let harms = |controls: &WorstHarm| {
             let all = self.harm_beyond_control_runs(run.outcome, controls);
-            // Harm that follows a loss of etcd quorum always counts, even if the faults do as much without an upgrade.
+            // If etcd lost quorum because of the upgrade, all harm in the run counts, so no further control run can
+            // excuse it.
             let lost_quorum = all.iter().any(|excess| excess.invariant == laws::ETCD_QUORUM);
             all.into_iter().filter(move |excess| !lost_quorum && self.is_compared_with_control_runs(&excess.invariant))
         };

@@ -1,8 +1,8 @@
 //! Control runs: the faults of a run, injected into the same cluster without an upgrade.
 //!
-//! The standard control runs cover the versions before and after the upgrade, and several seeds and injection times.
-//! They also cover every equivalent fault target, because the upgrade plan does not control pod placement. The worst
-//! harm in these runs is the limit for the run with the upgrade.
+//! Every fault gets a standard set of control runs. They cover the versions before and after the upgrade, several seeds
+//! and injection times, and every equivalent fault target, because the upgrade plan does not control pod placement. A
+//! run with the upgrade may do as much harm as the worst of these runs.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -24,11 +24,11 @@ use crate::world::spec::Spec;
 /// The fewest control runs (same faults, no upgrade) per Kubernetes version. Between this and the maximum, there is one
 /// run for each fault target.
 const MIN_CONTROL_RUNS: usize = 6;
-/// The most control runs (same faults, no upgrade) per Kubernetes version, not counting additional runs for specific
-/// workloads.
+/// The most control runs (same faults, no upgrade) per Kubernetes version. A few more may be added for a harmed
+/// workload.
 const MAX_CONTROL_RUNS: usize = 48;
-/// The most nodes of one workload that each get an extra control run (same faults, no upgrade). The standard control
-/// runs may inject the fault only into other nodes.
+/// The limit on extra control runs (same faults, no upgrade) that fail the nodes of one harmed workload, one run per
+/// pod. In a large cluster, the other control runs may never hit those nodes.
 const MAX_CONTROL_RUN_NODES_PER_WORKLOAD: u32 = 4;
 /// Time from the start of a control run (same faults, no upgrade) to its first fault.
 const CONTROL_RUN_WARM_UP: Span = Span::mins(2);
@@ -39,10 +39,9 @@ const CONTROL_RUN_INJECTION_STAGGER: Span = Span::millis(7_300);
 /// A fault and the time at which the run under test injected it.
 pub(crate) type InjectedFault<'f> = (&'f FaultSpec, Time);
 
-/// The parameters of one control run (same faults, no upgrade).
 #[derive(Clone, Debug)]
 pub(crate) struct ControlRunSpec {
-    /// Selects the cluster before or after the upgrade, as an index into [`ControlRuns::clusters`].
+    /// 0 selects the cluster at its version before the upgrade, and 1 the cluster at its version after it.
     cluster_index: usize,
     seed: u64,
     /// How long the run's fault injection is delayed, in multiples of [`CONTROL_RUN_INJECTION_STAGGER`].
@@ -50,7 +49,6 @@ pub(crate) struct ControlRunSpec {
     targets: Vec<FaultTarget>,
 }
 
-/// The result of one control run (same faults, no upgrade).
 #[derive(Clone, Debug)]
 pub(crate) struct ControlRunResult {
     pub(crate) parameters: ControlRunSpec,
@@ -80,7 +78,6 @@ impl WorstHarm {
     }
 }
 
-/// A set of control runs (same faults, no upgrade).
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ControlRunSample {
     pub(crate) runs: Vec<Arc<ControlRunResult>>,
@@ -98,9 +95,11 @@ impl ControlRunSample {
 pub(crate) struct ControlRuns {
     /// The cluster before the upgrade and, if the version changes, after it.
     clusters: Vec<ClusterWithoutUpgrade>,
-    /// The standard control runs (same faults, no upgrade) of single faults, by fault kind and class of target.
+    /// The cached control runs (same fault, no upgrade) that every single fault is compared with. Keyed by fault kind
+    /// and by the first of its equivalent targets.
     standard_run_cache: Mutex<BTreeMap<String, Arc<ControlRunSample>>>,
-    /// Additional control runs (same faults, no upgrade) of single faults, by fault kind and run parameters.
+    /// Cached extra control runs (same fault, no upgrade) that target one workload's nodes or repeat a run's seed.
+    /// Keyed by fault kind and run parameters.
     additional_run_cache: Mutex<BTreeMap<String, Option<Arc<ControlRunResult>>>>,
 }
 
@@ -124,8 +123,8 @@ impl ControlRuns {
         &self.clusters[0].scenario.spec
     }
 
-    /// The standard set of control runs (same faults, no upgrade) for these faults. The intervals between the faults
-    /// are preserved.
+    /// The control runs (same faults, no upgrade) that every run with these faults is compared with. They vary the
+    /// version, seed, targets and start time, but keep the intervals between the faults.
     pub(crate) fn standard_control_runs(
         &self,
         faults: &[InjectedFault<'_>],
@@ -145,9 +144,10 @@ impl ControlRuns {
             for (cluster, index) in (0..self.clusters.len()).flat_map(|cluster| {
                 (0..targets.clamp(MIN_CONTROL_RUNS, MAX_CONTROL_RUNS)).map(move |index| (cluster, index))
             }) {
-                // Each fault steps through its targets with a different stride, to vary the combinations.
+                // With several faults, each one walks through its possible targets at a different stride, so that the
+                // runs cover different combinations of targets.
                 let target = |(fault, all): (usize, &Vec<FaultTarget>)| all[(index * (fault + 1) + fault) % all.len()];
-                // The seed decides pod placement, so change it only after a fault has hit every target once.
+                // The seed decides pod placement. Keep it the same until the fault has been tried on every target.
                 let seed = (index / targets) as u64 + 1;
                 let targets = alike.iter().enumerate().map(target).collect_vec();
                 let trial =
@@ -167,8 +167,8 @@ impl ControlRuns {
         ControlRunSpec { cluster_index: 0, seed, injection_delay_steps: 0, targets }
     }
 
-    /// Runs without an upgrade that aim the node faults at the nodes of one workload. Empty if the standard runs
-    /// already cover those nodes.
+    /// Extra control runs (same faults, no upgrade) whose node faults hit the nodes that host `app`. Empty if no fault
+    /// targets a node, or if a single fault is already tried on every node.
     pub(crate) fn control_runs_on_workload_nodes(
         &self,
         app: AppId,
@@ -194,8 +194,8 @@ impl ControlRuns {
         (0..replicas.min(MAX_CONTROL_RUN_NODES_PER_WORKLOAD)).map(trial).collect_vec()
     }
 
-    /// Simulates a control run (same faults, no upgrade) beyond the standard set. `None` if the cluster cannot become
-    /// healthy.
+    /// Simulates one more control run (same faults, no upgrade), or returns it from the cache. `None` if the cluster
+    /// cannot become healthy.
     pub(crate) fn run_additional_control_run(
         &self,
         parameters: ControlRunSpec,
@@ -244,7 +244,8 @@ impl ControlRuns {
         if run.reach(&plan, |_| stop.load(Ordering::Relaxed))? == Some(true) {
             return Err(RunError::Stopped { at: run.now() });
         }
-        // A leader failover or API reconnection is temporary, so replaying one never excuses permanent harm.
+        // Harm that outlasts the run normally excuses any harm during the upgrade. Do not let it do so in a replay,
+        // because a leader failover or API reconnection is only temporary.
         let lasts = run.is_exposed() && replay.is_none();
         let outcome = run.with_summary_statistics_only().complete(&plan, RunOptions::default())?.outcome;
         let laws = outcome.reasons.into_iter().map(|reason| reason.law).collect_set();
@@ -262,12 +263,14 @@ impl ClusterWithoutUpgrade {
         plan.strategy = SelectedStrategy::plain(&NONE);
         plan.rollouts.clear();
         plan.faults.clear();
-        // Drop the TOML table: every run would clone it, and this scenario is never written to a file.
+        // Clear the scenario's parsed TOML. Every control run would clone it, and it is needed only to print the
+        // scenario.
         plan.table.entries.clear();
         ClusterWithoutUpgrade { scenario: plan, initial_states: Default::default() }
     }
 
-    /// The scenario with a time limit that lets the cluster recover from faults that are over at `faults_end`.
+    /// The scenario, with a simulated time limit long enough for the cluster to recover after the last fault ends at
+    /// `faults_end`.
     fn scenario_with_recovery_time(&self, faults_end: Time) -> Scenario {
         let mut plan = self.scenario.clone();
         let spec = Arc::make_mut(&mut plan.spec);

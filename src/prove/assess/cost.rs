@@ -9,10 +9,10 @@ use crate::base::Span;
 // The names of earlier releases.
 pub use self::{ControlRunHarm as Cost, FaultTimeAtRisk as Ordinary};
 
-/// The worst harm that a set of faults does in control runs, which have no upgrade.
+/// The worst harm that a set of faults does to the whole cluster in control runs (same faults, no upgrade).
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ControlRunHarm {
-    /// The longest time at risk of dropping requests in any of these runs, in nanoseconds.
+    /// The longest time at risk of dropping requests in any run with these faults but no upgrade, in nanoseconds.
     pub exposed: u64,
     /// Whether some run with these faults but no upgrade never recovered.
     pub lasts: bool,

@@ -15,7 +15,7 @@ pub struct FaultCountVerdict {
     pub faults: u32,
     /// The verdict, or `None` if this number of faults was not tested.
     pub verdict: Option<Verdict>,
-    /// The verdict's summary in a few words, such as `zero downtime without faults`.
+    /// The result for this number of faults in a few words, such as `zero downtime without faults`.
     pub summary: String,
     /// The number of simulation runs with this number of faults.
     pub runs: u64,

@@ -48,7 +48,7 @@ pub(in crate::prove) fn describe_pass_criteria(plan: &Scenario, compares_with_co
                 .to_owned(),
         );
     } else if let Some(most) = objective.max_exposed.filter(|_| asks(laws::NO_EXPOSURE)) {
-        // Round the limit on time at risk of dropping requests up to a millisecond, for readability.
+        // Round the limit up to a whole millisecond, to keep the printed text short.
         let most = crate::base::Span::millis(most.as_nanos().div_ceil(1_000_000));
         says.push(format!("at risk of dropping requests for at most {most}"));
     }

@@ -42,24 +42,25 @@ pub struct Risk {
     /// The last disruptive runbook command before the avoidable harm in the worst run. `None` without a runbook.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub runbook: Option<crate::sim::runbook::RunbookLine>,
-    /// For how many seconds of the upgrade a fault triggers this risk, summed over the fault's targets. With several
-    /// fault kinds, the largest such sum. `None` if it was not measured.
+    /// For how many seconds of the upgrade a fault would cause this harm, summed over the nodes or pods that it can
+    /// hit. With several fault kinds, the largest such sum. `None` if it was not measured.
     pub window_s: Option<f64>,
     /// The chance per upgrade that a fault triggers this risk, at the assumed failure rate, over all fault kinds.
     #[serde(flatten)]
     pub chance: Option<Chance>,
     /// The fault kinds that trigger the risk, starting with the kind to which the upgrade is vulnerable for longest.
     pub by_fault: Vec<TriggeringFault>,
-    /// The run in which the faults did the most extra harm, compared with the same faults without an upgrade.
+    /// The run in which the upgrade added the most harm to what the same faults do without an upgrade.
     pub worst: WorstRun,
-    /// A scenario change that removes the risk, if the risk is avoidable (a flaw).
+    /// A scenario change that removes this harm. `None` if no upgrade plan can avoid the harm, or if it was not
+    /// diagnosed.
     pub fix: Option<FlawFix>,
     #[serde(skip)]
     pub(crate) example: ViolatingRun,
     #[serde(skip)]
     pub(crate) control_plane: bool,
-    /// Whether the worst run's fault kind triggers this risk only on random seeds, and at no systematically tested
-    /// time. A fix must then be tested on random seeds too.
+    /// Whether this risk appeared only with randomly timed faults, and never with systematically injected ones. A fix
+    /// must then be tested with randomly timed faults too.
     #[serde(skip)]
     pub(crate) needs_sampling: bool,
 }
@@ -72,7 +73,8 @@ pub struct FlawFix {
     pub description: String,
     /// The change as `--set` arguments. Empty if it was not tested.
     pub set: Vec<String>,
-    /// Whether a search that injects the worst run's fault kind confirmed that the change removes the harm.
+    /// Whether the change was confirmed by simulation: with it, injecting the same fault kind no longer causes the
+    /// harm.
     pub tested: bool,
 }
 
@@ -107,7 +109,7 @@ pub struct TriggeringFault {
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Window {
-    /// For how many seconds of the upgrade a fault would cause the violation, as an estimate.
+    /// The estimated number of seconds of the upgrade in which a fault would cause the violation.
     pub window_s: f64,
     /// The confidence interval of the estimate, in seconds.
     pub window_interval_s: [f64; 2],
@@ -119,7 +121,7 @@ pub struct Window {
     pub hits: u64,
 }
 
-/// The run in which the faults did the most extra harm, compared with the same faults without an upgrade.
+/// Among the runs that show a risk, the one in which the upgrade added the most harm to what the faults do alone.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct WorstRun {
@@ -133,12 +135,14 @@ pub struct WorstRun {
     pub measure: HarmMetric,
     /// The harmed workload, if the harm is specific to one.
     pub workload: Option<String>,
-    /// The amount of harm (see `measure`), in seconds. For `etcd-quorum`, the time without quorum.
+    /// How long the harm lasted, in seconds: the time at risk, the total outage or, for `etcd-quorum`, the time without
+    /// quorum.
     pub harm_s: f64,
-    /// The amount of harm (see `measure`) with the same faults and no upgrade, in seconds.
+    /// The same duration as `harm_s`, but in the worst run with the same faults and no upgrade. `None` if it was not
+    /// measured.
     pub control_s: Option<f64>,
-    /// The value of `measure` with the same faults and only the upgrade's unavoidable leader failovers and API
-    /// reconnections. `None` if no such event overlapped the harm.
+    /// The same duration as `harm_s`, but in a run without an upgrade that replays the upgrade's leader failovers and
+    /// API reconnections. `None` if none of those overlapped the harm.
     pub unavoidable_s: Option<f64>,
     /// The number of lost requests.
     pub lost: u64,
@@ -201,11 +205,11 @@ pub(crate) struct RiskPlotData {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct StoredRisk {
-    /// The id of the failure mechanism, such as `total-outage/web`. See [`Risk::id`].
+    /// The stable ID of the risk, such as `total-outage/web`. See [`Risk::id`].
     pub id: String,
     /// The time in which a fault triggers this risk, in seconds. See [`Risk::window_s`].
     pub window_s: Option<f64>,
-    /// The worst run's seconds of outage, lost quorum or risk of dropping requests. See [`WorstRun::harm_s`].
+    /// How long the harm lasted in the worst run, in seconds. See [`WorstRun::harm_s`].
     pub harm_s: f64,
 }
 
@@ -249,8 +253,8 @@ pub(crate) struct VulnerableWindows {
     /// The length of the period, from time zero, over which the fault injections were spread.
     pub(crate) injection_period: Span,
     pub(crate) strata: BTreeMap<FaultCategory, FaultCategorySample>,
-    /// For how long a fault on one target causes each violation, found by moving the fault earlier and later. Covers
-    /// one such period, and only the violations that no randomly timed fault caused.
+    /// For each violation that no randomly timed fault reproduced, the length of one period in which a fault on one
+    /// target causes it. Found by moving the fault earlier and later.
     pub(crate) searched_durations: BTreeMap<ViolationKey, Span>,
 }
 
@@ -356,8 +360,8 @@ impl Window {
         }
     }
 
-    /// Replaces an estimated vulnerable time of zero with `known_duration`, a duration for which a fault is known to
-    /// cause harm.
+    /// If no randomly timed fault caused the harm, the estimate is zero seconds. Replaces it with `known_duration`, for
+    /// which a fault is known to be harmful.
     fn with_known_vulnerable_time(self, known_duration: Span) -> Window {
         let window_s = if self.hits == 0 { known_duration.as_secs_f64() } else { self.window_s };
         let [low, high] = self.window_interval_s;
@@ -423,7 +427,7 @@ pub(in crate::prove) fn format_fault_keys(keys: &FaultKeys) -> String {
     keys.iter().map(|(key, value)| format!("{key} = {value}")).collect_vec().join(", ")
 }
 
-/// Groups the violations by failure mechanism id. Mechanisms with avoidable harm come first. Within each mechanism, the
+/// Groups the violations by [`Risk::id`], such as `total-outage/web`. Avoidable harm comes first. Within one id, the
 /// most harmful group comes first.
 pub(in crate::prove) fn group_by_failure_mechanism(violations: &Violations) -> Vec<(String, Vec<&ViolationGroup>)> {
     let mut by_id: BTreeMap<String, Vec<&ViolationGroup>> = BTreeMap::new();

@@ -14,12 +14,12 @@ use crate::world::ids::MasterId;
 use crate::world::messages::disturbance::{ControlPlaneProcess, Disturbance, Signal};
 use crate::world::spec::Spec;
 
-/// Time shifts, in seconds, for reproducing leader failovers and API reconnections in a run without an upgrade. There,
-/// heartbeats and restart back-offs are offset by up to a node lease renewal plus a node monitor period. Consecutive
-/// shifts are tried on different fault targets.
+/// The shifts, in seconds, with which leader failovers and API reconnections are replayed in runs without an upgrade.
+/// Several are needed, because heartbeats and restart back-offs in those runs are offset by up to a node lease renewal
+/// plus a node monitor period. Consecutive shifts are tried on different fault targets.
 const FAILOVER_REPLAY_OFFSETS_S: [i64; 7] = [0, 0, -3, -6, -10, -15, 3];
-/// Extra time added to a leader failover that is reproduced in a run without an upgrade. That run samples its own cache
-/// sync time, which may differ from the original. An estimate.
+/// Extra time added to a leader failover when it is replayed in a run without an upgrade. In that run, the new leader
+/// may sync its caches faster than in the original run. An estimate.
 const REPLAYED_FAILOVER_MARGIN: Span = Span::secs(2);
 /// How long a kubelet waits to retry a failed pod status update, which prolongs an API reconnection. Source: kubernetes
 /// `pkg/kubelet/status/status_manager.go`, syncPeriod.
@@ -53,8 +53,8 @@ impl<'h> FailoverReplay<'h> {
         FAILOVER_REPLAY_OFFSETS_S.into_iter().map(move |shift_s| FailoverReplay { failovers, shift_s })
     }
 
-    /// The changes that reproduce the leader failovers and API reconnections, on the clock of the run under test.
-    /// `failing_control_plane_node` is the control-plane node that a fault hits, if any.
+    /// The timed cluster changes that replay the leader failovers and API reconnections. Times refer to the run with
+    /// the upgrade. `failing_control_plane_node` is the control-plane node that a fault hits, if any.
     pub(crate) fn scripted_changes(
         self,
         spec: &Spec,
@@ -64,8 +64,8 @@ impl<'h> FailoverReplay<'h> {
         let mut all =
             self.disturbances_for_failover_delays(spec).into_iter().map(|(at, it)| (at, apply(it))).collect_vec();
         let Some(master) = failing_control_plane_node else { return all };
-        // If a node fails while its API server shuts down, the server's clients have already missed heartbeats. To
-        // reproduce that, restart the server with all clients that earlier reconnections can have moved to it.
+        // If a node fails while its API server is shutting down, that server's clients have already missed heartbeats.
+        // To reproduce the worst case, move all clients to the failing node's API server and restart that server.
         for failover in self.failovers.iter().filter(|failover| failover.kind == ApiReconnection) {
             let (from, to) = api_stall_period(failover, spec);
             let (from, to) = (self.apply_time_shift(from), self.apply_time_shift(to));
@@ -97,8 +97,8 @@ impl<'h> FailoverReplay<'h> {
             on_every_replica(stop, &|master| Disturbance::StopProcess { master, process, signal: Signal::Kill });
             on_every_replica(restart, &|master| Disturbance::StartProcess { master, process });
         }
-        // Which clients use the affected API server is random, so this run without an upgrade delays writes on every
-        // API server.
+        // Replay each API reconnection as a write delay on all API servers, because it is random which clients use the
+        // restarted one.
 
         let stalls = periods(ApiReconnection).map(|failover| api_stall_period(failover, spec)).collect_vec();
         for at in stalls.iter().flat_map(|(from, to)| [*from, *to]) {

@@ -19,7 +19,7 @@ pub(crate) enum ViolationClass {
     Flaw,
     /// Harm from a leader failover or an API reconnection, which no upgrade plan avoids.
     Unavoidable,
-    /// A fault inside a managed control plane that the input does not describe. Counted as unavoidable harm.
+    /// Harm from a fault in a managed control plane whose settings are only assumed. Counted as unavoidable.
     Provider,
 }
 
@@ -45,7 +45,8 @@ pub(crate) struct ViolatingRun {
     pub(crate) invariant: String,
     pub(crate) measure: HarmMetric,
     pub(crate) workload: Option<String>,
-    /// The harm in this run, as the quantity that `measure` names. For `etcd-quorum`, the time without quorum.
+    /// The duration of this run's harm: its time at risk, its total outage or, for `etcd-quorum`, its time without
+    /// quorum.
     pub(crate) observed_ns: u64,
     /// The harm that the same faults do without an upgrade, if it was measured.
     pub(crate) control_ns: Option<u64>,
@@ -100,14 +101,14 @@ fn format_seconds(nanos: u64) -> String {
     }
 }
 
-/// Groups the violations of runs that differ only in seed, target and injection time.
+/// Identifies a kind of violation. Runs that differ only in seed, fault target and injection time share a key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct ViolationKey {
     pub(crate) class: ViolationClass,
     pub(crate) faults: u32,
-    /// For harm that another upgrade plan could avoid, the violated invariant and the metric of the harm.
+    /// The violated invariant and the metric of the harm. `None` if no upgrade plan can avoid the harm.
     pub(crate) harm: Option<(String, HarmMetric)>,
-    /// For avoidable harm (a flaw), the harmed workload.
+    /// The harmed workload. `None` for harm to the whole cluster, and for harm that no upgrade plan can avoid.
     pub(crate) workload: Option<String>,
     pub(crate) control_plane: bool,
     /// The fault kinds, joined by ` + `.
@@ -167,9 +168,9 @@ pub struct Violations {
     pub(crate) flawed: u64,
     /// The number of runs with only unavoidable harm (a residual risk).
     pub(crate) residual: u64,
-    /// The violations grouped by mechanism and fault kinds, sorted by key.
+    /// The violations, grouped by kind of harm and by fault kinds, and sorted by [`ViolationKey`].
     pub(crate) groups: Vec<ViolationGroup>,
-    /// The points of the plot of fault kind against upgrade time, sorted by fault kind and second.
+    /// The worst violation for each fault kind and second of injection time, in that order, for charts.
     pub(crate) marks: Vec<RiskPlotPoint>,
 }
 

@@ -43,8 +43,9 @@ pub struct FailureProbability {
     pub fails: [f64; 2],
 }
 
-/// Combines the failure rates for up to `faults` faults into one probability. The error probability is split evenly
-/// among the intervals, so that all hold simultaneously.
+/// Combines the failure rates of runs with 0 to `faults` faults into the probability that an upgrade fails.
+/// `sampled_runs` has the run counts by number of faults. A Bonferroni correction makes the confidence intervals of all
+/// rates hold together.
 pub(in crate::prove) fn failure_probability(
     sampled_runs: &[(u32, TrialCounts)],
     faults: u32,

@@ -50,7 +50,7 @@ const RANKING_CRITERIA: [ComparedMetric; 6] = [
     ComparedMetric::ResidualChance,
     ComparedMetric::Length,
 ];
-/// The metrics that are reported for tied variants if they differ significantly.
+/// If a variant ties with the top-ranked one, a significant difference in any of these metrics is still reported.
 const TIE_TRADE_OFF_METRICS: [ComparedMetric; 3] =
     [ComparedMetric::Exposure, ComparedMetric::Length, ComparedMetric::ExtraNodeHours];
 
@@ -60,7 +60,8 @@ const TIE_TRADE_OFF_METRICS: [ComparedMetric; 3] =
 pub struct Difference {
     /// The metric that is compared.
     pub figure: ComparedMetric,
-    /// Confidence interval of the variants' median difference. `None` with too few seeds, or for a count of seeds.
+    /// The confidence interval of the median difference. `None` if there are too few seeds, or if the metric is a
+    /// number of seeds or a probability.
     pub interval: Option<(f64, f64)>,
     /// The range of the difference between two variants' probabilities of harm, from both confidence intervals. `None`
     /// for other metrics, or if a variant's risk was not measured.
@@ -80,21 +81,22 @@ impl Difference {
 pub struct Tie {
     /// The name of the upgrade variant that ties with the top-ranked one.
     pub name: String,
-    /// The criterion that ranks the variant behind the top-ranked variant, possibly by chance. `None` if all criteria
-    /// are equal.
+    /// The metric on which this variant ranks below the top-ranked one, although not significantly. `None` if they are
+    /// equal in all ranking criteria.
     pub ranked_by: Option<Difference>,
-    /// The metrics in which the tied variant differs significantly from the top-ranked variant.
+    /// The metrics in which this variant differs significantly from the top-ranked one, although neither wins overall.
     pub differs: Vec<Difference>,
 }
 
-/// Why the first variant in the ranking is not a winner.
+/// Why the top-ranked variant of a comparison is not declared the winner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum NoWinner {
-    /// A scheduled fault did not fire during the variant's upgrade.
+    /// On some seed, a scheduled fault did not fire during the top-ranked variant's upgrade, so the comparison is
+    /// unfair.
     FaultMissed,
-    /// The variant never completes the upgrade.
+    /// The top-ranked variant did not complete the upgrade on any seed.
     NotCompleted,
     /// No variant meets the scenario's limits and invariants on every seed.
     ObjectivesNotMet,
@@ -115,8 +117,8 @@ pub(in crate::prove) struct TopVariantComparison {
 enum RunMetric {
     /// Whether the run succeeded. Compared with the McNemar test.
     Success(fn(&VariantResult, &RunMetrics) -> bool),
-    /// A numeric metric, stored in billionths; lower is better. Two variants are compared by their median difference
-    /// over the seeds on which both have a value.
+    /// An amount per run, such as a duration in nanoseconds; lower is better. Two variants are compared by their median
+    /// difference over the seeds on which both have a value.
     Amount(fn(&RunMetrics) -> Option<u64>),
     /// The probability that one fault does harm, from the variant's fault search rather than from one run. `None` if
     /// the search found no such harm.
@@ -179,10 +181,11 @@ fn harm_chance_sort_key(row: &VariantResult, select_chance: fn(&VariantRisk) -> 
     row.risk.as_ref().map_or(f64::INFINITY, |risk| select_chance(risk).map_or(-1.0, |it| it.chance))
 }
 
-/// The range of `second - first` for two probabilities of harm. `None` means that no such harm was found.
+/// The range of the difference `second - first` between two estimated probabilities. An argument of `None` counts as a
+/// probability of zero.
 fn chance_difference_interval(first: Option<Chance>, second: Option<Chance>) -> [f64; 2] {
-    // If no sampled fault caused the harm, the confidence interval starts at zero. Use the point estimate instead,
-    // which is then a known lower limit.
+    // A confidence interval starts at zero if no randomly timed fault caused the harm. The point estimate is then a
+    // known lower limit, so start the range there.
     let range = |chance: Option<Chance>| match chance.map(|it| (it.chance, it.chance_interval)) {
         None => [0.0; 2],
         Some((at_least, [0.0, high])) => [at_least, high],

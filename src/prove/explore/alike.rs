@@ -30,10 +30,11 @@ const MAX_EXHAUSTIVE_FAULT_INJECTIONS: u64 = 40_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::prove) enum FaultInjectionRole {
-    /// The fault injection is simulated on behalf of a group of equivalent injections.
+    /// The fault injection is simulated, and its result also stands for the skipped injections that are equivalent to
+    /// it.
     Representative,
-    /// The fault injection is simulated to the end of the upgrade, to validate early stopping and the skipping of
-    /// equivalent injections.
+    /// The fault injection is part of a random sample that is simulated to the end of the upgrade. The sample checks
+    /// that stopping runs early and skipping equivalent injections hide no failure.
     CrossCheck,
     /// The fault injection is skipped, because an equivalent injection is simulated.
     Skipped,
@@ -55,11 +56,11 @@ pub(in crate::prove) struct InjectionPoint<'a> {
 struct InjectionPointClass {
     phase: Option<StepPhase>,
     node_group: Option<NodeGroupKey>,
-    /// Number of nodes in the node group that the upgrade has not touched yet.
+    /// The number of nodes in the phase's node group that the upgrade has not reached yet, capped at two.
     untouched_nodes: u32,
     position_in_phase: usize,
-    /// Whether the point is next to an etcd leader change, a lease acquisition or an endpoint change, and whether it
-    /// comes after that change.
+    /// Four flags: the injection time is next to an etcd leader change, next to a lease acquisition, next to an
+    /// endpoint change, and after (not before) that event.
     adjacent_changes: [bool; 4],
 }
 
@@ -68,7 +69,7 @@ struct InjectionPointClass {
 enum NodeGroupKey {
     ControlPlane,
     Pool(usize),
-    /// The phase concerns the cluster as a whole, or a surge node.
+    /// The upgrade phase belongs to no node group: it concerns the whole cluster, or a surge node.
     Other,
 }
 
@@ -81,10 +82,12 @@ pub(in crate::prove) struct EquivalenceClasses {
     target_state_ids: BTreeMap<FaultTargetState, u32>,
     injection_point_classes: BTreeMap<InjectionPointClass, u32>,
     kind_count: usize,
-    /// The number of fault injections seen per group of equivalent ones. Indexed by class of injection time, then by
-    /// target state, whether the target's workload has an endpoint change, and fault kind.
+    /// How many fault injections each equivalence class has had so far. The outer index is the class of the injection
+    /// time. The inner index combines the target's state, whether its workload's endpoints are changing, and the fault
+    /// kind.
     injections_per_class: Vec<Vec<u32>>,
-    /// The indices of the remaining fault injections that were sampled to run to the end, in descending order.
+    /// The sequence numbers of the fault injections that are still to come in the random cross-check sample, in
+    /// descending order.
     cross_check_indices: Vec<u64>,
     /// The number of fault injections that have been classified so far.
     seen_injections: u64,
@@ -92,7 +95,8 @@ pub(in crate::prove) struct EquivalenceClasses {
 }
 
 impl EquivalenceClasses {
-    /// Creates empty groups of equivalent fault injections, for about `expected_injections` injections in total.
+    /// Starts with no fault injection classified. `expected_injections` is the approximate total, from which the random
+    /// cross-check sample is drawn.
     pub(in crate::prove) fn new(
         injection_coverage: InjectionCoverage,
         targeted_faults: &[TargetedFault],
@@ -188,7 +192,6 @@ fn classify_injection_point(moment: &InjectionPoint<'_>, scene: &RunSnapshot<'_>
     }
 }
 
-/// Whether the target is one of these workloads or one of their pods.
 fn targets_any_of(target: FaultTarget, apps: &[AppId]) -> bool {
     match target {
         FaultTarget::Pod { app, .. } | FaultTarget::App(app) => apps.contains(&app),
@@ -196,8 +199,8 @@ fn targets_any_of(target: FaultTarget, apps: &[AppId]) -> bool {
     }
 }
 
-/// Whether the `member_number`-th member of an equivalence class of fault injections is simulated: the 1st, 4th, 16th
-/// and so on, because random timings still differ within a class.
+/// Whether to simulate the n-th of a series of equivalent fault injections. The 1st, 4th, 16th and so on are simulated,
+/// rather than only the first, because their random timings still differ.
 fn should_simulate_nth_equivalent(member_number: u32) -> bool {
     member_number.is_power_of_two() && member_number.trailing_zeros().is_multiple_of(2)
 }

@@ -24,10 +24,11 @@ use crate::world::messages::fact::StepPhase;
 
 /// The most paused copies of the simulation that are kept in memory at once to inject faults into.
 const MAX_RUN_FORKS_PER_BATCH: usize = 48;
-/// The most fault injections that are enumerated exhaustively. Beyond that, only every n-th injection point is used,
-/// and the report says so.
+/// With [`InjectionCoverage::Every`], the most single faults that are injected. Beyond that, only every n-th injection
+/// time is used.
 pub const MAX_EXHAUSTIVE_INJECTIONS: u64 = 400_000;
-/// The most fault injections that are enumerated when equivalence classes reduce the number of runs.
+/// With [`InjectionCoverage::Classes`], the most single faults that are considered. Beyond that, only every n-th
+/// injection time is used.
 const MAX_GROUPED_FAULT_INJECTIONS: u64 = 100_000_000;
 
 /// The inputs of a search that injects faults systematically into the run with [`ENUMERATED_SEED`].
@@ -75,12 +76,13 @@ impl FaultEnumeration<'_> {
 
 pub(crate) struct SingleFaultContext<'a> {
     pub(super) inputs: FaultEnumeration<'a>,
-    /// The full specification of each targeted fault, cached because its default settings are parsed from text.
+    /// The specification of each fault kind on each target, cached because building it parses the kind's default
+    /// settings.
     faults: Vec<FaultSpec>,
     pub(crate) injection_points: InjectionTimes,
     /// The periods of the fault-free run in which a fault is most likely to matter, by label.
     pub(crate) notable_periods: Vec<(&'static str, Vec<(Time, Time)>)>,
-    /// Only every n-th candidate time for a fault injection is used.
+    /// The stride: faults are injected at one in this many of the possible injection times.
     pub(crate) stride: u64,
     /// The fault-free reference run, if runs may stop early once they have recovered.
     pub(crate) fault_free_health: Option<FaultFreeReference>,
@@ -150,15 +152,16 @@ pub(crate) struct FaultInjection {
 /// A copy of the fault-free run, paused just before a fault injection time, and the faults to inject there.
 pub(crate) struct PausedRunFork {
     paused_run: Simulation,
-    /// The index of the first fault injection time at which this copy of the run is paused.
+    /// Identifies this pause: the sequence number of the first fault injection point that is due at it.
     first_point_index: u64,
     pub(crate) at: Time,
-    /// The fault's position in the event scheduling order, as it would be in a run simulated from the start. Reusing
-    /// that position keeps simultaneous events in the same order in this copy of the run.
+    /// The position in the event queue's insertion order that the fault would have in a run simulated from the start.
+    /// The fault is queued with this position, so that simultaneous events keep their order.
     scheduled_event_count: u64,
-    /// The fault injections that are simulated on behalf of their groups of equivalent injections.
+    /// The fault injections to simulate here. Each also stands for the skipped injections that are equivalent to it.
     representatives: Vec<FaultInjection>,
-    /// The injections that were sampled to cross-check early stopping and the skipping of equivalent injections.
+    /// Randomly sampled fault injections to simulate to the end of the upgrade. They check that stopping runs early and
+    /// skipping equivalent injections hide no failure.
     cross_check_sample: Vec<FaultInjection>,
 }
 
@@ -174,7 +177,8 @@ impl PausedRunFork {
         self.cross_check_sample.iter().map(move |placed| (self, placed))
     }
 
-    /// Identifies the run that a fault injection produces. Upgrade phases that start together share one run.
+    /// Fault injections with equal keys produce the same run, as when one fault is due at several upgrade phases that
+    /// start together.
     pub(crate) const fn run_deduplication_key(&self, injection: &FaultInjection) -> (u64, usize) {
         (self.first_point_index, injection.fault_index)
     }
@@ -199,20 +203,23 @@ enum PendingInjectionPoint {
 pub(crate) struct RunForkGenerator<'a> {
     context: &'a SingleFaultContext<'a>,
     classes: EquivalenceClasses,
-    /// For each fault, whether it is injected in this pass over the fault-free upgrade.
+    /// For each combination of fault kind and target, whether this generator injects it. With `--fail-fast`, two
+    /// generators share the fault kinds.
     is_fault_in_pass: Vec<bool>,
     fault_free_run: Simulation,
     /// The known future fault injection times, by time and then by scheduling order.
     pending_points: BTreeMap<(Time, u64), Vec<PendingInjectionPoint>>,
-    /// The number of scheduled events at the start of the run, when faults with a fixed time are scheduled.
+    /// How many events had been queued when the run started. A fault with a fixed time is queued at that point, which
+    /// decides its order among simultaneous events.
     initial_event_count: u64,
     next_point_index: u64,
     /// The number of fault injections enumerated so far, including those skipped as equivalent.
     pub(crate) enumerated_injections: u64,
     pub(crate) skipped_injections: u64,
-    /// The number of injections chosen so far to stand for a group of equivalent ones, including any not yielded.
+    /// The number of fault injections so far that a full search would simulate, including those that `sampling_stride`
+    /// left out.
     pub(crate) representative_count: u64,
-    /// Only one in this many fault injections is yielded. The sample that validates early stopping is not thinned.
+    /// Only one in this many fault injections is yielded. The random cross-check sample is always yielded in full.
     sampling_stride: u64,
 }
 
@@ -244,13 +251,13 @@ impl<'a> RunForkGenerator<'a> {
         })
     }
 
-    /// Yields only one in `stride` of the injections that represent an equivalence class.
+    /// Thins out the fault injections for a quick sample: yields only one in `stride` of those that would be simulated.
     pub(crate) fn with_sampling_stride(self, stride: u64) -> RunForkGenerator<'a> {
         RunForkGenerator { sampling_stride: stride, ..self }
     }
 
-    /// Returns the next paused copies of the fault-free run, until they hold `size` faults that stand for groups of
-    /// equivalent ones, or the search is cancelled. `None` when there are no more.
+    /// Advances the fault-free run, and returns paused copies of it that together have about `size` faults to inject.
+    /// Returns fewer if the search is cancelled, and `None` once the upgrade has ended.
     pub(crate) fn next_batch(&mut self, size: usize) -> Result<Option<Vec<PausedRunFork>>, SearchFailure> {
         let FaultEnumeration { scenario, stop, .. } = self.context.inputs;
         let (mut batch, mut standing) = (Vec::new(), 0);
@@ -274,8 +281,8 @@ impl<'a> RunForkGenerator<'a> {
     fn on_phases_started(&mut self, phases: &[StartedPhase]) -> Option<PausedRunFork> {
         let (scheduled, mut starts) = (self.fault_free_run.scheduled_event_count(), Vec::new());
         for &begun in phases {
-            // Scenario files cannot name every upgrade phase. In such a phase, the fault is triggered by time and
-            // slightly delayed, so that it does not fire before the phase starts.
+            // A fault trigger cannot name a phase without a `unit`, such as a surge node's. There, trigger the fault by
+            // time instead, and slightly late, so that it cannot fire before the phase starts.
             let (armed, least) = if begun.unit.is_some() {
                 (scheduled, Span::ZERO)
             } else {
@@ -337,7 +344,8 @@ impl<'a> RunForkGenerator<'a> {
 }
 
 impl PendingInjectionPoint {
-    /// The scenario trigger for this fault injection time, and the properties that decide which times are equivalent.
+    /// Returns the trigger with which a scenario file injects a fault at `at`, and a description of that point in the
+    /// upgrade.
     fn trigger_and_point<'m>(&'m self, at: Time, instants: &'m InjectionTimes) -> (Trigger, InjectionPoint<'m>) {
         match self {
             PendingInjectionPoint::LeaderOrEndpointChange(place) => (

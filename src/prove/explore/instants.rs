@@ -21,11 +21,11 @@ const MIN_PHASE_LENGTH_FOR_3_INJECTION_POINTS: Span = Span::millis(100);
 /// The leader elections and endpoint changes that occur just before or after a fault injection point.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NearbyEvents {
-    /// Whether etcd elects a leader.
+    /// Whether etcd elects a leader next to the fault injection time.
     pub leader: bool,
-    /// Whether a controller manager or scheduler acquires its leader lease.
+    /// Whether a controller manager or scheduler acquires its leader lease next to the fault injection time.
     pub lease: bool,
-    /// Pods whose endpoints change.
+    /// The pods whose endpoints change next to the fault injection time.
     pub pods: Vec<PodId>,
     /// Whether the fault is injected after the leader or endpoint change rather than before it.
     pub after: bool,
@@ -38,7 +38,7 @@ pub struct InjectionTimes {
     pub offsets: Vec<Vec<Span>>,
     /// The fault injection times just before and after leader and endpoint changes, in order.
     pub changes: Vec<Time>,
-    /// For each fault injection time in `changes`, the leader or endpoint changes just before or after it.
+    /// For each entry of `changes`, the leader elections and endpoint changes next to that time.
     pub beside: Vec<NearbyEvents>,
     /// The start of the first upgrade phase and the end of the last.
     pub during: (Time, Time),

@@ -22,7 +22,8 @@ use crate::sim::{FaultFreeReference, PauseReason, Simulation, StartedPhase};
 // The names of earlier releases.
 pub use self::FaultPairResults as Pairs;
 
-/// The number of first faults in a batch of fault pairs. Each is combined with all its second faults.
+/// The size of a batch of fault pairs, counted in first faults. Each first fault is run with every possible second
+/// fault.
 const FIRST_FAULTS_PER_BATCH: usize = 16;
 /// One in this many fault pairs, sampled uniformly, is run to the end to verify that stopping early is safe.
 const FULL_RUN_ONE_IN_N_FAULT_PAIRS: u64 = 64;
@@ -38,12 +39,13 @@ pub struct FaultPairResults {
     pub firsts: u64,
     /// The totals of the runs with two faults.
     pub tally: RunTotals,
-    /// Whether the enumeration finished, rather than stopping at the time budget or at a refutation.
+    /// Whether all pairs of faults were tried. False if the time budget ran out, or if the search stopped at a failing
+    /// run.
     pub complete: bool,
 }
 
 impl FaultPairResults {
-    /// The number of ordered pairs of fault injections in the fault-free run, before equivalent ones are skipped.
+    /// The number of possible pairs of fault injections, before the pairs that are equivalent to others are skipped.
     pub fn before(&self) -> u64 {
         (self.instants * self.aimed).pow(2)
     }
@@ -119,7 +121,8 @@ pub(in crate::prove) fn enumerate_fault_pairs(
     }
 }
 
-/// The indices of the faults to inject at the start of this phase, without those skipped as equivalent.
+/// The indices of the faults to inject at the start of `phase`. Omits each fault for which an equivalent one is
+/// injected.
 fn faults_to_inject(classes: &mut EquivalenceClasses, run: &Simulation, phase: &StartedPhase) -> Vec<usize> {
     let point = InjectionPoint { started_phase: Some(phase), position_in_phase: 0, adjacent_change: None };
     let roles = classes.select_injections(run, &[point]).into_iter().flatten().enumerate();

@@ -21,7 +21,8 @@ use crate::statistics::sequential::{Decision, RateTest, TrialCounts};
 // The names of earlier releases.
 pub use self::SamplingResult as Sampled;
 
-/// Seeds per batch of runs. The first batches are smaller, because one failing seed already refutes the plan.
+/// The number of seeds in a batch of runs. The first batches are smaller, because one failing seed already decides the
+/// verdict.
 const SAMPLED_SEEDS_PER_BATCH: u64 = 256;
 const SEEDS_IN_FIRST_BATCH: u64 = 8;
 
@@ -100,7 +101,8 @@ impl SeedSampler {
         Ok(())
     }
 
-    /// Whether the failure-rate test needs more seeds. A failing seed ends it, unless the rate is being estimated.
+    /// Whether more seeds must run before the failure rate is decided. One failing seed normally decides it, unless a
+    /// minimum number of seeds is requested to estimate the rate.
     fn needs_more_seeds(&self, options: &SamplingOptions<'_>) -> bool {
         let (least, count) = (*options.seed_count_range.start(), self.run_counts);
         let is_asked = count.runs < least || self.decision.is_none() && (least > 0 || count.failed == 0);

@@ -14,15 +14,16 @@ use crate::prove::runs::tally::{RunAggregator, RunTotals};
 /// The name prefix of the batches of runs that try a sample of single faults before the full search.
 pub(in crate::prove) const FAULT_SAMPLE_BATCH_PREFIX: &str = "screening/";
 
-/// The search version recorded in a stored result (a proof certificate) if the search began with a sample of single
-/// faults. It follows the last version in `Course`.
+/// The search version that a proof certificate records if its search began with a sample of single faults. It is one
+/// above the newest `SearchVersion`.
 pub(in crate::prove) const SEARCH_VERSION_WITH_FAULT_SAMPLE: u32 = 4;
 
 /// Mean simulation events per fault-free run from which a sample of faults is tried before the full search. The
 /// default number of seeds then takes over a minute of CPU time. An estimate.
 const MIN_EVENTS_PER_RUN_TO_SAMPLE_FAULTS: u64 = 20_000;
 
-/// About how many single faults are sampled before a full search: under two CPU minutes on 30 nodes. An estimate.
+/// About how many single faults are tried on a large cluster before its full search. They take under two CPU minutes on
+/// 30 nodes. An estimate.
 const FAULT_SCREENING_SAMPLE_RUNS: u64 = 4_000;
 
 /// Whether the search of a large cluster first runs a sample of single faults, and stops if the plan fails on it.
@@ -37,8 +38,8 @@ pub(in crate::prove) fn has_many_events(fault_free: &RunTotals) -> bool {
     fault_free.events / fault_free.runs.max(1) >= MIN_EVENTS_PER_RUN_TO_SAMPLE_FAULTS
 }
 
-/// Runs an evenly spaced sample of the single faults that the full search would run. `None` if the upgrade passes in
-/// every sampled run, or if the full search is so small that a sample would save little.
+/// Simulates an evenly spaced sample of all single faults, and returns the result only if a sampled run fails.
+/// Simulates nothing if the full search is so small that a sample would save little time.
 pub(in crate::prove) fn run_fault_sample_for_failure(
     context: &SingleFaultContext<'_>,
     runner: &mut BatchRunner<'_, '_>,

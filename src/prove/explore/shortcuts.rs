@@ -21,18 +21,21 @@ pub(in crate::prove) const EARLY_STOPPED_RUN_BATCH_PREFIX: &str = "singles-follo
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct ShortcutChecks {
-    /// The number of fault injections that were run both to the end and with early stopping.
+    /// The size of the sample: fault injections that were simulated twice, once to the end of the upgrade and once only
+    /// until the cluster had recovered.
     pub both_ways: u64,
-    /// The number of sampled fault injections that fail the plan when run to the end of the upgrade.
+    /// How many of the sampled fault injections made the upgrade fail when the run continued to the end of the upgrade.
     pub refuted_to_the_end: u64,
-    /// The number of sampled fault injections that fail the plan when the run stops once the cluster has recovered.
+    /// How many of the sampled fault injections made the upgrade fail when the run stopped as soon as the cluster had
+    /// recovered.
     pub refuted_until_over: u64,
-    /// The fault kinds that failed in the random sample only, and were missed by skipping equivalent faults.
+    /// The fault kinds that made the upgrade fail only in the random cross-check sample. Skipping equivalent fault
+    /// injections would have missed them.
     pub missed_kinds: Vec<String>,
 }
 
 impl ShortcutChecks {
-    /// Compares the fault injections that were run both to the end and with early stopping, given a search's batches.
+    /// Computes the cross-check's results from the name and totals of each batch of a search's runs.
     pub fn of(batches: &[(String, RunTotals)]) -> ShortcutChecks {
         let refuting = |sort: &str| -> BTreeSet<&String> {
             let kinds = batches.iter().filter(|(name, _)| name.starts_with(sort)).flat_map(|(_, tally)| &tally.by_kind);
@@ -54,7 +57,7 @@ impl ShortcutChecks {
     }
 }
 
-/// Serializes only the comparison of full runs with early-stopped runs. The stored result has all the batches.
+/// Serializes a proof's batches of runs as their [`ShortcutChecks`] summary. Only the certificate lists every batch.
 pub(in crate::prove) fn serialize_early_stop_check<S: Serializer>(
     batches: &[(String, RunTotals)],
     serializer: S,

@@ -1,5 +1,5 @@
-//! Enumerates single faults over every kind, target and injection point. Runs are forked from the fault-free run.
-//! Unless all are requested, only representatives of each equivalence class are run.
+//! Injects one fault per run, for every fault kind, target and injection time. Each run is a copy of the fault-free
+//! run. By default, most injections that are equivalent to others are skipped.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -33,7 +33,7 @@ pub struct SingleFaultSearch {
     pub instants: u64,
     /// The number of combinations of fault kind and target.
     pub aimed: u64,
-    /// Only every n-th candidate time for a fault injection was used.
+    /// The stride: faults were injected at one in this many of the possible injection times. 1 means at all of them.
     pub every: u64,
     /// The totals of the runs with one fault.
     pub tally: RunTotals,
@@ -67,9 +67,9 @@ impl SingleFaultSearch {
 pub struct SkippedInjections {
     /// The number of fault injections that were skipped because an equivalent one was run.
     pub left_out: u64,
-    /// The number of uniformly sampled fault injections that were run to the end of the upgrade.
+    /// The size of the cross-check: randomly chosen fault injections that were simulated to the end of the upgrade.
     pub checked: u64,
-    /// The number of fault injections in the random sample that make the upgrade plan fail.
+    /// How many fault injections of the cross-check (see `checked`) made the upgrade fail.
     pub refuted: u64,
 }
 

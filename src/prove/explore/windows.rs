@@ -21,11 +21,11 @@ pub(crate) const VULNERABLE_WINDOW_BATCH_PREFIX: &str = "windows/";
 const FAULT_RUNS_PER_BATCH: u64 = 256;
 /// The fewest runs for each fault kind and class of target (control plane or other), whatever the run budget.
 const MIN_RUNS_PER_FAULT_CATEGORY: u64 = 24;
-/// The most violations for which the fault is moved earlier and later to find when it causes them. This is done only
-/// for violations that no randomly timed fault caused.
+/// The limit on violations whose vulnerable period is found by moving the fault earlier and later. That fallback is
+/// used for violations that none of the randomly timed faults reproduced.
 const MAX_FAULT_WINDOW_EDGE_SEARCHES: usize = 12;
-/// The distances from a known violation at which a search looks for the edge of the period in which a fault causes it,
-/// in milliseconds.
+/// To find the period in which a fault is harmful, a harmful injection is moved earlier and later by these offsets, in
+/// milliseconds.
 const FAULT_WINDOW_SEARCH_STEPS_MS: [u64; 6] = [250, 1_000, 4_000, 16_000, 64_000, 256_000];
 /// How many bisection steps refine each edge of a period in which a fault causes a violation. Three steps locate the
 /// edge to an eighth of the last search step.
@@ -33,15 +33,15 @@ const FAULT_WINDOW_EDGE_BISECTIONS: u32 = 3;
 
 pub(crate) struct VulnerableWindowOptions<'a> {
     pub(crate) simulator: FaultedRunSimulator<'a>,
-    /// Every fault kind on every target.
+    /// The combinations of fault kind and target from which the random faults are chosen.
     pub(crate) targeted_faults: &'a [TargetedFault],
     /// The invariant violations that the search over seeds and faults has found so far.
     pub(crate) known_violations: &'a Violations,
     /// The time at which the fault-free upgrade ends, measured on one seed.
     pub(crate) upgrade_end: Time,
-    /// The total number of runs, shared among the pairs of fault kind and target class (control plane or other).
+    /// The total number of runs, which is shared equally among the fault categories that have caused a violation.
     pub(crate) total_runs: u64,
-    /// The most runs for each combination of fault kind and target class.
+    /// The most runs for one [`FaultCategory`] (a fault kind, on either control-plane nodes or other targets).
     pub(crate) max_runs_per_stratum: u64,
 }
 
@@ -51,8 +51,8 @@ pub(crate) fn measure_vulnerable_windows(
     options: &VulnerableWindowOptions<'_>,
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<(VulnerableWindows, RunTotals), SearchFailure> {
-    // Extend the injection period by 10%, because upgrades on other seeds take up to that much longer (an estimate). A
-    // fault after the end of the upgrade causes no violation.
+    // Inject faults over a period 10% longer than the upgrade, because it takes up to that much longer on other seeds
+    // (an estimate). A fault after the end of the upgrade causes no violation.
     let mut windows = VulnerableWindows {
         injection_period: options.upgrade_end.since(Time::ZERO) * 11 / 10,
         ..VulnerableWindows::default()

@@ -42,7 +42,7 @@ pub(crate) struct Problem {
     /// The causes, main cause first. Never empty.
     pub(crate) causes: Vec<Cause>,
     pub(crate) accepted: bool,
-    /// The workload's evidence from the run. Empty for a cluster-wide problem.
+    /// What the run observed about the workload, such as lost requests and downtime. Empty for a cluster-wide problem.
     pub(crate) evidence: ObservedWorkloadProblems,
     pub(crate) cluster_violation: Option<Reason>,
     /// The runbook command that led to the problem, if the upgrade strategy is a runbook.
@@ -70,7 +70,8 @@ impl Problem {
     }
 }
 
-/// The problems of a run: at least one if it is refuted, and otherwise only problems that the scenario accepts.
+/// Finds a run's problems and their causes. A failing run has at least one. A passing run has only problems that the
+/// user accepted.
 pub(crate) fn diagnose_problems(index: &ScenarioIndex<'_>, outcome: &Outcome) -> Vec<Problem> {
     let violates = |law: &str| outcome.reasons.iter().any(|reason| reason.law == law);
     let is_stopped = violates(laws::COMPLETION)
@@ -204,7 +205,8 @@ fn traffic_problem(
         Vec::from_iter(evidence.ready_pods_if_unavailable.map(|_| unavailability_cause(index, app, evidence)));
     causes.extend(operators::quorum_loss_cause(index, app, evidence));
     let mut symptoms = evidence.symptoms.iter().map(|(symptom, _)| *symptom).collect_vec();
-    // Put missing endpoints first, because the other symptoms of an outage usually cover only its first seconds.
+    // Sort a lack of endpoints or targets first, so that it gives the main cause. An outage's other symptoms usually
+    // last only for its first seconds.
     symptoms.dyn_sort_by_key(|symptom| {
         !matches!(symptom, RequestFailureSymptom::NoEndpoints | RequestFailureSymptom::NoHealthyTargets)
     });

@@ -51,7 +51,8 @@ pub(super) fn add_findings(
         let again = match sim::run(&unblocked, finished.outcome.seed, RunOptions { progress: None, ..watch }) {
             Ok(again) => again,
             Err(stopped @ RunError::Stopped { .. }) => return Err(stopped),
-            // If the rerun without drain blockers fails, keep the findings so far: its scenario is not the user's own.
+            // If the run without the drain blockers cannot be simulated, keep the findings so far and report no error,
+            // because the user did not write that scenario.
             Err(RunError::NeverHealthy(_) | RunError::Broken { .. }) => break,
         };
         problems = diagnose_problems(&ScenarioIndex::new(&unblocked), &again.outcome);
@@ -76,7 +77,8 @@ fn unaccepted_drain_blockers(problems: &[Problem]) -> impl Iterator<Item = AppId
     problems.iter().filter(|problem| !problem.accepted).filter_map(Problem::workload_blocking_upgrade)
 }
 
-/// The problems for accepted drain blockers. These are removed when the scenario is read, so no run shows them.
+/// One accepted problem for each workload that the user allows to block drains. No run shows these problems, because
+/// the workloads' eviction blockers are removed when the scenario is read.
 fn accepted_drain_blockers(plan: &Scenario) -> impl Iterator<Item = Problem> {
     plan.accepted_findings().filter(|(_, severity)| *severity == Severity::Blocks).map(|(app, severity)| Problem {
         accepted: true,
@@ -115,8 +117,8 @@ impl FindingCollector<'_> {
                 problems.push(Problem { accepted: true, ..problem });
             }
         }
-        // Do not mark these workloads as reported: a rerun without the drain blockers may show a worse problem for
-        // them.
+        // Restore `subjects` afterwards, so that these DNS servers do not count as reported. A later run without the
+        // drain blockers may show a worse problem for them.
         let subjects = self.subjects.clone();
         self.add_problems(&problems, run, false);
         self.subjects = subjects;

@@ -47,8 +47,8 @@ pub(super) fn operator_block_cause(index: &ScenarioIndex<'_>, outcome: &Outcome,
             }
         }
     };
-    // A node's storage pod also waits for the pods that mount its volumes. If a PDB blocks the eviction of such a pod,
-    // blame that pod's workload instead.
+    // A node's storage pod cannot be evicted before the pods that mount its volumes. If a PDB blocks one of those pods,
+    // that pod's workload is to blame and the storage is not.
     let mut users = application.node_storage.iter().flat_map(|storage| &storage.used_by);
     let is_behind_user = users.any(|user| outcome.workloads.get(user).is_some_and(|it| it.at_stop.is_held_by_pdb));
     let permanent =
@@ -56,7 +56,8 @@ pub(super) fn operator_block_cause(index: &ScenarioIndex<'_>, outcome: &Outcome,
     permanent.or_else(|| (at_stop.is_held_by_pdb && !is_behind_user).then(waiting))
 }
 
-/// Why drains can break an application's quorum, going by its configuration alone.
+/// Why node drains can break a replicated application's quorum, judged from its configuration without simulating.
+/// `None` if they cannot.
 pub(in crate::prove) fn quorum_weakness_cause(index: &ScenarioIndex<'_>, application: &ReplicatedApp) -> Option<Cause> {
     let spec = &index.plan.spec;
     let tolerance = application.tolerated_member_failures(spec)?;
@@ -95,7 +96,8 @@ pub(super) fn quorum_loss_cause(
     })
 }
 
-/// Why requests to a replicated application fail in this way, if that is due to its replication.
+/// The root cause of failed requests to a replicated application, if it lies in the replication, such as a leader
+/// change.
 pub(super) fn request_failure_cause(
     index: &ScenarioIndex<'_>,
     app: AppId,

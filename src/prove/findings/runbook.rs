@@ -11,7 +11,7 @@ use crate::sim::runbook::RunbookLine;
 #[derive(Clone, Debug)]
 pub(crate) struct ResponsibleRunbookLine {
     pub(crate) line: RunbookLine,
-    /// Whether the runbook is what needs fixing, as opposed to a workload that the command only disturbed.
+    /// Whether the mistake is in this runbook command. False if the command only exposed a weakness of a workload.
     pub(super) is_cause: bool,
     /// How to correct the runbook command. `None` if the general fix for the problem's cause is just as specific.
     pub(crate) fix: Option<String>,

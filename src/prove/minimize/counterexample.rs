@@ -1,4 +1,4 @@
-//! Minimizes a run that refutes an upgrade plan, and writes it as a standalone scenario.
+//! Minimizes a failing run, and writes it as a standalone scenario that reproduces the failure.
 
 use std::fmt;
 use std::sync::atomic::AtomicBool;
@@ -25,7 +25,7 @@ use crate::world::messages::fact::Fact;
 // The names of earlier releases.
 pub use self::OriginalFailure as PlansOwn;
 
-/// The smallest run found that refutes an upgrade plan.
+/// The smallest scenario found that reproduces a failure of the upgrade plan.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Counterexample {
@@ -87,7 +87,7 @@ const TRACE_LINES_BEFORE_VIOLATION: usize = 12;
 const TRACE_LINES_AFTER_VIOLATION: usize = 3;
 
 /// Builds the counterexample for the failing run `witness`, and minimizes it if `minimize` is set and time allows.
-/// `adjusted` is `original` with the pass criteria for that run's number of faults.
+/// `original` is the user's scenario. `adjusted` is a copy with the pass criteria that the failing run was held to.
 pub(in crate::prove) fn build_counterexample(
     original: &Scenario,
     mut adjusted: Scenario,
@@ -117,7 +117,8 @@ pub(in crate::prove) fn build_counterexample(
     let mut minimizer = Minimizer::new(run, table, classifier, pass_criteria_table(original), stop);
     let mut finished = replay_with_trace(&minimizer, witness, stop, is_out_of_time)?;
     let chain = minimizer.record_original_run(&finished);
-    // Minimize only if the run still fails when it is replayed from a scenario file, which it always should.
+    // `chain` is `None` if the replayed run no longer violates the invariant. That should never happen, and would leave
+    // nothing to minimize.
     if chain.is_some() && minimize {
         match minimizer.minimize() {
             Err(SearchFailure::Stopped) if is_out_of_time() => {}
@@ -140,7 +141,7 @@ pub(in crate::prove) fn build_counterexample(
 /// The scenario's TOML table with these faults appended and its pass criteria (`[objective]`) written out.
 pub fn with_faults(plan: &Scenario, faults: &[FaultKeys]) -> Table {
     let mut table = plan.table.clone();
-    // Drop the list of assumed values, so that a replay simulates exactly these values.
+    // Remove the scenario's list of assumed values, so that a replay uses those values without testing alternatives.
     edit::remove_value_at_path(&mut table, &edit::key_path(&[crate::scenario::assumed::ASSUMED_TABLE_KEY]));
     edit::set_key(&mut table, "name", edit::string_value(&plan.name));
     edit::set_key(&mut table, "objective", pass_criteria_table(plan));

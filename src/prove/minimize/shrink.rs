@@ -63,13 +63,14 @@ pub(crate) struct Minimizer<'s> {
     pub(super) run_count: u64,
     event_count: u64,
     pub(super) applied_steps: Vec<String>,
-    /// The number of applied minimization steps that were merged into an earlier step for the same key.
+    /// How many entries were removed from `applied_steps` by merging them with an earlier entry for the same scenario
+    /// key.
     merged_step_count: usize,
     /// The most common cause of lost requests in the original failing run, if it lost any.
     main_loss_cause: Option<String>,
     /// The first and last line of the original run's causal chain, without names and times.
     causal_chain_ends: Option<[String; 2]>,
-    /// The runbook lines of the original run's violation, and of the command that stopped it.
+    /// The runbook lines that are blamed for the original run's violation and for its incomplete upgrade.
     runbook_lines: [Option<RunbookLine>; 2],
     /// Compares a failing run with the same faults without an upgrade, to tell whether the upgrade adds harm.
     classifier: Option<&'s HarmClassifier>,
@@ -119,7 +120,6 @@ impl<'s> Minimizer<'s> {
         }
     }
 
-    /// Parses a table as a scenario, with the custom extensions.
     pub(crate) fn parse_scenario(&self, table: &Table) -> Result<Scenario, ScenarioError> {
         scenario::from_table(self.original.name, table.clone(), self.original.extensions)
     }
@@ -143,8 +143,8 @@ impl<'s> Minimizer<'s> {
         self.target_invariant_violation(&failing_run.outcome).map(|reason| explain::reason(failing_run, reason))
     }
 
-    /// The runbook lines that the run's violation and its blocked upgrade are attributed to. A minimization step must
-    /// keep both lines the same; removing a node that the runbook names could change them.
+    /// The runbook lines that are blamed for the run's violation and for its incomplete upgrade. Minimization must keep
+    /// both, and removing a node that the runbook names could change them.
     fn blamed_runbook_lines(&self, outcome: &Outcome) -> [Option<RunbookLine>; 2] {
         let upgrade = &outcome.upgrade;
         [
@@ -174,7 +174,7 @@ impl<'s> Minimizer<'s> {
         Ok(normalized_causal_chain_ends(&self.causal_chain(&finished)) == self.causal_chain_ends)
     }
 
-    /// Whether the smaller scenario meets the fault-free pass criteria once the injected faults are removed.
+    /// Whether the scenario in `table` passes the fault-free criteria once the injected faults are removed from it.
     fn holds_without_faults(&mut self, table: &Table) -> Result<bool, SearchFailure> {
         let mut calm = table.clone();
         for fault in edit::child_paths(table, &key_path(&["fault"])).iter().skip(self.original.scenario_faults).rev() {
@@ -201,15 +201,15 @@ impl<'s> Minimizer<'s> {
         Ok(self.violates_target_invariant(&outcome))
     }
 
-    /// Whether the main loss cause equals that of the original run. Always true for invariants that are not about
-    /// requests.
+    /// Whether `outcome` loses most requests for the same reason as the original failing run. Always true if the
+    /// violated invariant is not about requests.
     fn has_same_loss_cause(&self, outcome: &Outcome) -> bool {
         !matches!(self.original.invariant, laws::NO_LOSS | laws::NO_EXPOSURE)
             || self.main_loss_cause.is_none()
             || main_loss_cause(outcome) == self.main_loss_cause
     }
 
-    /// Simulates a smaller scenario. `None` if it is invalid, never becomes healthy or hits a simulator error.
+    /// Simulates the scenario in `table`. `None` if it is invalid, never becomes healthy or hits a simulator error.
     fn simulate_smaller(&mut self, table: &Table) -> Result<Option<Outcome>, SearchFailure> {
         if self.stop.load(Ordering::Relaxed) {
             return Err(SearchFailure::Stopped);
@@ -309,8 +309,8 @@ impl<'s> Minimizer<'s> {
         while index < self.original.scenario_faults + self.injected_fault_count() {
             let mut table = self.table.clone();
             edit::remove_value_at_path(&mut table, &[key_path(&["fault"]), vec![PathSegment::Index(index)]].concat());
-            // Do not call `adopt_if_still_failing`: it requires every remaining fault to be necessary, and more
-            // unnecessary faults may remain.
+            // `adopt_if_still_failing` is not used here, because it rejects a scenario that has any unnecessary fault.
+            // With several unnecessary faults, none could ever be removed.
             if let Some(outcome) = self.failing_outcome(&table)?
                 && (self.injected_fault_count() > 1 || !self.original_holds_without_faults)
                 && self.is_worse_than_faults_alone(&table, &outcome)?
@@ -369,8 +369,8 @@ impl<'s> Minimizer<'s> {
     fn shrink_cluster(&mut self) -> Result<(), SearchFailure> {
         self.try_remove_children(&key_path(&["app"]))?;
         self.try_remove_children(&key_path(&["node_pool"]))?;
-        // Shrink node and replica counts only if a fault is injected. Without one, a smaller cluster, such as one with
-        // a single replica, would fail for a trivial reason.
+        // Lower the node and replica counts only if a fault is injected. Otherwise a tiny cluster, such as one with a
+        // single replica, could fail for a different and trivial reason.
         if self.injected_fault_count() == 0 {
             return Ok(());
         }
@@ -380,7 +380,8 @@ impl<'s> Minimizer<'s> {
         for app in edit::child_paths(&self.table, &key_path(&["app"])) {
             self.try_lower_count(&[app, key_path(&["replicas"])].concat())?;
         }
-        // A quorum violation depends on the number of etcd members, so keep that number.
+        // Keep the number of control-plane nodes if the violation is a loss of etcd quorum, which depends on that
+        // number.
         if self.original.invariant != laws::ETCD_QUORUM {
             self.try_lower_count(&key_path(&["cluster", "control_plane", "replicas"]))?;
         }

@@ -27,7 +27,7 @@ const MAX_RUNS_TO_DIAGNOSE_FAULTS: usize = 32;
 const MAX_FAULT_HARMS_TO_FIX: usize = 4;
 /// The most candidate fixes tested in one fault search. Each test takes about as long as injecting one fault kind.
 const MAX_CANDIDATE_FIXES: usize = 6;
-/// The most sets of scenario changes that are combined to fix one case of avoidable harm from a fault.
+/// How many suggested changes are stacked, one after another, to fix one flaw (avoidable harm from a fault).
 const MAX_CHANGE_SETS_PER_FIX: usize = 3;
 /// The number of random seeds that a quick fault search samples besides its systematic fault injections.
 const QUICK_PROOF_SEEDS: u64 = 8;
@@ -58,8 +58,8 @@ pub(crate) fn diagnose_each_fault_harm(
     Ok(all)
 }
 
-/// Finds the problem that explains avoidable harm from a fault. Keeps only the causes in the upgrade plan, not the
-/// fault's own direct effects.
+/// Selects, from the `problems` of a replayed run, the one that explains `flaw` (avoidable harm from a fault). Its
+/// causes are narrowed to weaknesses of the upgrade plan, without the fault's direct effects.
 fn problem_behind_fault_harm(flaw: &Risk, problems: &[Problem], index: &ScenarioIndex<'_>) -> Option<Problem> {
     let example = &flaw.example;
     let is_named = |problem: &&Problem| match (&problem.subject, &example.workload) {
@@ -70,7 +70,8 @@ fn problem_behind_fault_harm(flaw: &Risk, problems: &[Problem], index: &Scenario
         }
         (ProblemSubject::Cluster(_), Some(_)) => false,
     };
-    // The findings blame the workload that dropped the requests, which may be a proxy in front of the harmed workload.
+    // If no problem names the harmed workload, take the workload with the longest time at risk of dropping requests. It
+    // may be a proxy in front of the harmed one.
     let worst =
         || problems.iter().filter(|it| it.subject.workload().is_some()).max_by_key(|it| it.evidence.time_at_risk);
     let mut problem = problems.iter().find(is_named).or_else(worst)?.clone();
@@ -94,8 +95,8 @@ fn problem_behind_fault_harm(flaw: &Risk, problems: &[Problem], index: &Scenario
         HarmMetric::TimeAtRisk if has(&[Cause::ShortPreStop, Cause::ShortLameduck]) => Some(Cause::SlowEndpointUpdate),
         HarmMetric::TimeAtRisk => None,
     };
-    // Drop causes that are only the injected fault itself (a failed pod and its restart), which also occur without an
-    // upgrade.
+    // Remove the two causes that only describe the injected fault (a pod that fails, and its restart). Both also occur
+    // without an upgrade.
     problem.causes.retain(|cause| !matches!(cause, Cause::NotEvicted | Cause::EarlyReadiness));
     if main.is_some() || problem.causes.is_empty() {
         problem.causes = vec![main.unwrap_or(Cause::SlowRecovery)];
@@ -136,7 +137,6 @@ pub(crate) fn add_causes_and_fixes(
     Ok(())
 }
 
-/// The cache key of a fault search that tests one candidate fix.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct FixProofCacheKey {
     set_arguments: Vec<String>,
@@ -151,9 +151,10 @@ struct FixTester<'a, 'w> {
     scenario: &'a Scenario,
     proof_options: &'a ProveOptions,
     execution_options: &'a ExecOptions<'w>,
-    /// The avoidable harm from faults that remains with each tested fix. `None` if the fix fails without faults.
+    /// The flaws (avoidable harm from faults) that remain with each tested fix. `None` if the changed scenario could
+    /// not be tested with faults.
     remaining_risks_by_fix: BTreeMap<FixProofCacheKey, Option<Vec<Risk>>>,
-    /// The tested changes that keep etcd's quorum, and the scenario with them.
+    /// The changes that were found to keep etcd's quorum under a fault, and the scenario with those changes applied.
     quorum_fix: Option<(Vec<SettingChange>, Scenario)>,
 }
 
@@ -161,8 +162,8 @@ impl FixTester<'_, '_> {
     fn find_fix(&mut self, flaw: &Risk, problem: &Problem) -> Result<Option<FlawFix>, SearchFailure> {
         let Some(kind) = fault_kind_of_worst_run(flaw, self.proof_options) else { return Ok(None) };
         let document = scenario::document(self.scenario);
-        // No workload change helps while etcd has lost quorum, so test the workload's fix on top of the control-plane
-        // fix.
+        // No workload change helps while etcd has no quorum. So for a control-plane fault, start from the changes that
+        // were already found to keep the quorum.
         let base = self.quorum_fix.clone().filter(|_| flaw.control_plane);
         let (mut changes, mut changed) = base.unwrap_or_else(|| (Vec::new(), self.scenario.clone()));
         for _ in 0..MAX_CHANGE_SETS_PER_FIX {
@@ -199,8 +200,8 @@ impl FixTester<'_, '_> {
                 self.remaining_risks_by_fix.insert(key.clone(), found);
             }
             let Some(Some(remaining)) = self.remaining_risks_by_fix.get(&key) else { break };
-            // Compare the risks without their metric. A fix that turns a total outage into a longer time at risk of
-            // dropping requests has not solved the problem.
+            // Compare two flaws by invariant, workload and fault target, but not by metric. A fix that only turns a
+            // total outage into dropped requests has not removed the flaw.
             let is_same = |other: &Risk| {
                 (&other.example.invariant, &other.example.workload, other.control_plane)
                     == (&flaw.example.invariant, &flaw.example.workload, flaw.control_plane)

@@ -28,10 +28,10 @@ pub use self::SearchVersion as Course;
 /// with another version is from an older simulation model, so its search is redone from scratch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SearchVersion {
-    /// Search version 1: all fault-free seeds run first, and every refuting run continues to its end.
+    /// Search version 1: all fault-free seeds run first, and every failing run is simulated to its end.
     First = 1,
-    /// Search version 2: with `--fail-fast`, single faults come after the first few fault-free seeds. A run that fails
-    /// because of lost requests stops when its fault ends.
+    /// Search version 2: with `--fail-fast`, single faults are injected after only a few fault-free seeds. A run that
+    /// loses requests is stopped when its fault ends.
     Second = 2,
     /// Search version 3: like version 2, but a run ends when the cluster has recovered from all its faults.
     Third = 3,
@@ -63,7 +63,8 @@ pub fn prove_within(
     prove_with_screening(plan, ask, manner, FaultSampleScreening::Disabled, work)
 }
 
-/// Searches seeds and faults like [`prove_within`], but may stop if a large cluster fails on a sample of faults.
+/// Searches seeds and faults like [`prove_within`]. If `screening` allows it, a large cluster is first tested with a
+/// sample of single faults, and the search ends if one of them makes the upgrade fail.
 pub(crate) fn prove_with_screening(
     plan: &Scenario,
     request: &ProveOptions,
@@ -97,7 +98,7 @@ pub(in crate::prove) fn prove_in_mode(
     })?;
     let basis = review.scenario_to_simulate(plan);
     let mut proof = search_for_violation(&basis, request, mode, work)?;
-    // A shard runs only part of the search and has no verdict, so skip testing whether assumed values affect it.
+    // A shard runs only part of the search and has no verdict, so there is nothing to test the assumed values against.
     if mode.options.part.is_some() {
         return Ok(proof);
     }
@@ -133,8 +134,8 @@ pub(in crate::prove) fn prove_in_mode(
     Ok(proof)
 }
 
-/// Completes the few runs that test assumed values even if the time budget runs out, so that `verify` reaches the same
-/// verdict.
+/// Calls `run` with the cancellation flag. If the time budget cancels it, calls `run` again without the flag. These few
+/// final runs must always finish, so that `rollproof verify` reaches the same verdict.
 fn review_assumptions_even_if_out_of_time<T>(
     stop: &AtomicBool,
     is_out_of_time: &dyn Fn() -> bool,

@@ -37,19 +37,20 @@ use crate::statistics::sequential::{RateTest, TrialCounts};
 /// `--fail-fast`, and when a large cluster is first tested with a sample of faults.
 const INITIAL_FAULT_FREE_SEEDS: u64 = 32;
 
-/// The fault search's simulation events divided by this number may be spent on finding when faults do harm.
+/// The runs that measure when the upgrade is vulnerable may use one in this many of the simulation events that the rest
+/// of the search used.
 const VULNERABLE_WINDOW_BUDGET_DIVISOR: u64 = 12;
 
-/// How much analysis a search does beyond its verdict. Each level includes the previous levels.
+/// How far a search over seeds and faults analyzes the failures that it finds. Each level includes the previous ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::prove) enum FaultAnalysisDepth {
-    /// The fault search only finds the harm from faults, and classifies it as avoidable or unavoidable.
+    /// Only find the harm that injected faults do, and classify it as avoidable or unavoidable.
     ClassifyHarm,
-    /// The fault search also measures for how long during the upgrade a fault can cause each kind of harm.
+    /// Also measure for how long during the upgrade a fault can cause each kind of harm.
     VulnerableWindows,
-    /// The fault search also builds a counterexample and diagnoses the causes of avoidable harm from faults.
+    /// Also build a counterexample: a minimal scenario that reproduces the first failing run.
     Counterexample,
-    /// The fault search also tests scenario changes that remove avoidable harm from faults.
+    /// Also test scenario changes that remove the avoidable harm from faults.
     Fixes,
 }
 
@@ -287,7 +288,7 @@ impl<'a> ProofSearch<'a, '_> {
     fn measure_vulnerable_windows(&mut self) -> Result<(), SearchFailure> {
         let (Some((_, end)), Some(setup)) = (self.upgrade_period, self.setups.first()) else { return Ok(()) };
         let is_cut_short = self.stopped_after_screening || self.mode.options.fail_fast && self.is_refuted();
-        // Skip this in a shard, which sees only some violations. When faults do harm is measured after shards merge.
+        // A shard sees only some of the violations, so the vulnerable periods are measured when the shards are merged.
         if self.mode.options.part.is_some() || is_cut_short || self.stages[0].tally.refuted > 0 {
             return Ok(());
         }
@@ -335,8 +336,8 @@ impl<'a> ProofSearch<'a, '_> {
 
     fn fault_risks(&self) -> Risks {
         let found = self.violations_so_far();
-        // The risk plot shows the timeline of the seed on which faults are injected systematically. Add points from
-        // other seeds only for fault kinds that would otherwise be missing.
+        // The chart of risks over time shows the seed on which faults were injected systematically. Take points from
+        // other seeds only for fault kinds that have none on this seed.
         let enumerated = self.runner.violations_of_batches(|batch| match self.stopped_after_screening {
             true => batch.starts_with(FAULT_SAMPLE_BATCH_PREFIX),
             false => {

@@ -65,7 +65,8 @@ pub(super) fn summary_sentence(
     }
 }
 
-/// The search's verdict for each number of injected faults. All other fields of `proof` must be final.
+/// The proof's verdict for runs with no fault, with one fault, and so on. Call it after the proof's overall verdict and
+/// caveats are set.
 pub(super) fn verdicts_by_fault_count(proof: &Proof) -> Vec<FaultCountVerdict> {
     (0..=proof.scope.faults.max(MAX_ALWAYS_LISTED_FAULT_COUNT))
         .map(|faults| verdict_for_fault_count(proof, faults))

@@ -7,7 +7,7 @@ pub(crate) struct TunableSetting {
     pub(crate) key: &'static str,
     pub(crate) effect: &'static str,
     pub(crate) cost: &'static str,
-    /// The equivalent field of a manifest; empty if there is none.
+    /// The Kubernetes manifest field that corresponds to the scenario key. Empty if there is none.
     pub(crate) manifest_field: &'static str,
 }
 
@@ -46,8 +46,8 @@ impl TunableSetting {
     }
 }
 
-/// The placeholder for the manifest field in a change to an operator-managed workload. The change's summary names the
-/// actual field of the custom resource.
+/// Stands in for the manifest field of a change to an operator-managed workload. The change's summary names the real
+/// field of the custom resource.
 pub(crate) const CUSTOM_RESOURCE_FIELD_PLACEHOLDER: &str = "a field of the operator's custom resource";
 
 pub(crate) const REPLICAS_SETTING: TunableSetting = TunableSetting {

@@ -8,7 +8,7 @@ use crate::world::ids::AppId;
 
 /// Spare capacity to aim for when adding nodes, as a percentage of the pods' requests. An estimate.
 const NODE_CAPACITY_HEADROOM_PERCENT: u64 = 20;
-/// The fewest control-plane nodes with which etcd survives the upgrade of one node.
+/// The fewest control-plane nodes with which etcd keeps its quorum while one node is upgraded.
 const CONTROL_PLANE_NODES_MIN: u32 = 3;
 
 /// The purpose of a change to the strategy's settings.
@@ -140,7 +140,7 @@ impl ScenarioIndex<'_> {
         SUGGESTED_STRATEGY_SETTINGS.iter().filter(|(of, ..)| *of == purpose).filter_map(change).collect_vec()
     }
 
-    /// Whether the strategy has the setting `key`, and it amounts to more than one node.
+    /// Whether the upgrade strategy has a setting `key`, such as `max_surge`, whose value is more than one node.
     pub(super) fn is_strategy_value_above_one_node(&self, key: &str) -> bool {
         self.new_strategy_value_toml(key, SuggestedValue::LowerToOne).is_some()
     }

@@ -12,8 +12,8 @@ use crate::world::spec::{ExternalPolicy, L2Announcement};
 /// The shortest lameduck period to suggest, in seconds. Source: kubernetes
 /// `cmd/kubeadm/app/phases/addons/dns/manifests.go`.
 const LAMEDUCK_MIN_S: u64 = 5;
-/// The readiness probe period to suggest for a DNS server. With a failure threshold of 1, it leaves 3 s of the shortest
-/// lameduck period for the endpoint update. An estimate.
+/// The readiness probe period to suggest for a DNS server. With a failure threshold of 1, a terminating pod becomes
+/// unready 3 s before a 5 s lameduck period ends. An estimate.
 const DNS_PROBE_PERIOD: Span = Span::secs(2);
 /// The longest client DNS cache interval for which a preStop sleep is suggested to outlast it. An estimate.
 const MAX_ADDRESS_CACHE_TTL_FOR_PRE_STOP: Span = Span::mins(2);
@@ -48,7 +48,8 @@ impl ScenarioIndex<'_> {
         self.address_caches.get(&app).copied()
     }
 
-    /// The cause of a symptom, if the workload's role in cluster networking explains it.
+    /// The root cause of failed requests, if it is specific to cluster DNS or to a Service with an announced virtual
+    /// IP.
     pub(crate) fn network_cause(&self, app: AppId, symptom: RequestFailureSymptom) -> Option<Cause> {
         let is_early_exit =
             matches!(symptom, RequestFailureSymptom::DeletedPodStopped | RequestFailureSymptom::ConnectionsClosed);
@@ -125,7 +126,8 @@ impl ScenarioIndex<'_> {
             .with_standard_changes(self.missing_safeguard_changes(app))
     }
 
-    /// The remedy for a Service with externalTrafficPolicy Local whose virtual IP is announced based on pod placement.
+    /// The remedy for a Service with `externalTrafficPolicy: Local` whose virtual IP is announced by a node without a
+    /// serving pod.
     pub(super) fn vip_with_local_policy_remedy(&self, app: AppId) -> Remedy {
         Remedy::manual("set externalTrafficPolicy: Cluster, or run the pods as a DaemonSet")
             .with_standard_changes(self.cluster_traffic_policy_change(app))

@@ -1,4 +1,5 @@
-//! Remedies for replicated applications, and the restriction of all remedies to what an operator lets users change.
+//! Remedies for replicated applications, such as databases. Also limits the remedies for an operator-managed workload
+//! to the fields of its custom resource.
 
 use super::change::{self, SettingChange, TunableSetting};
 use super::cluster::StrategyGoal;
@@ -25,7 +26,6 @@ fn delay_secs_safely_exceeding(time: Span) -> u64 {
 }
 
 impl<'p> ScenarioIndex<'p> {
-    /// The replicated application that a workload belongs to.
     pub(crate) fn replicated_application(&self, app: AppId) -> Option<&'p ReplicatedApp> {
         self.plan.layout.operators.replicated_app_of(app)
     }
@@ -111,8 +111,8 @@ impl<'p> ScenarioIndex<'p> {
             let summary = format!("{copies} copies of the data");
             self.workload_change(application.app, change::DATA_COPIES_SETTING, copies, summary)
         });
-        // Suggest more replicas only if an operator manages the membership: new pods of a plain StatefulSet may not
-        // join.
+        // Suggest more replicas only for a workload that an operator manages. New pods of a plain StatefulSet may never
+        // join the application's quorum.
         let grow = |workloads: &[AppId], members: u32| {
             let [app] = *workloads else { return None };
             let is_too_small = self.app(app).replicas < members && !self.app(app).is_daemon();
@@ -178,8 +178,8 @@ impl<'p> ScenarioIndex<'p> {
             .with_alternative(changes)
     }
 
-    /// Removes the changes that an operator would undo or that would clash with its PodDisruptionBudgets, and names the
-    /// field of the custom resource in the others. `app` is the workload that the remedy is for.
+    /// Adapts `remedy` if an operator manages the workload `app`. Removes the changes that the operator would undo or
+    /// that would clash with its PodDisruptionBudgets. The other changes get the name of the custom resource's field.
     pub(super) fn restrict_to_operator_fields(&self, app: AppId, remedy: Remedy) -> Remedy {
         if self.managing_custom_resource(app).is_none() && !self.has_operator_pdb(app) {
             return remedy;

@@ -61,7 +61,7 @@ impl<'p> ScenarioIndex<'p> {
         self.unknown_start_up.contains(self.app(app).name.as_str())
     }
 
-    /// Whether the workload keeps serving after SIGTERM only by assumption. It may have a handler that exits.
+    /// Whether the scenario only assumes that the workload ignores SIGTERM. The real process may exit on it.
     pub(crate) fn is_assumed_to_ignore_sigterm(&self, app: AppId) -> bool {
         self.app(app).on_sigterm == OnSigterm::Ignore && self.unknown_sigterm.contains(self.app(app).name.as_str())
     }

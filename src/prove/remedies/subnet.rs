@@ -1,4 +1,4 @@
-//! Changes that give an upgrade's extra nodes room in a subnet.
+//! Remedies for a subnet that has no IP addresses left for the nodes that an upgrade adds.
 
 use super::change::{SettingChange, TunableSetting};
 use super::{Remedy, ScenarioIndex};
@@ -25,8 +25,8 @@ const MAX_SURGE_SETTING: TunableSetting = TunableSetting {
 };
 
 impl ScenarioIndex<'_> {
-    /// The remedy for a subnet that runs out of IP addresses: a smaller surge if one more node fits, and then larger
-    /// sizes of the fullest subnet.
+    /// The remedy for a subnet that runs out of IP addresses. It first tries one surge node at a time, if one more node
+    /// fits, and then larger CIDRs for the fullest subnet.
     pub(super) fn full_subnet_remedy(&self) -> Remedy {
         let spare_nodes = |subnet: &Subnet| {
             subnet.addresses.saturating_sub(subnet.addresses_used_at_start(&self.plan.spec))
@@ -43,7 +43,7 @@ impl ScenarioIndex<'_> {
 
     /// Changes that enlarge the subnet to each of the next CIDR sizes that have addresses for one more node.
     fn larger_cidr_changes(&self, subnet: &Subnet) -> Vec<SettingChange> {
-        // Treat a subnet whose size is a power of two as a pod range, which has no reserved addresses.
+        // A subnet whose size is a power of two is taken to be a pod CIDR, in which the cloud reserves no addresses.
         let reserved = if subnet.addresses.is_power_of_two() { 0 } else { RESERVED_ADDRESSES_PER_SUBNET };
         let needed = subnet.addresses_used_at_start(&self.plan.spec).saturating_add(subnet.max_addresses_per_node());
         let least = needed.max(subnet.addresses + 1).saturating_add(reserved);

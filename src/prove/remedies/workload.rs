@@ -101,8 +101,8 @@ impl ScenarioIndex<'_> {
         Remedy::manual(format!("no safe manifest change, because {obstacle}, or {otherwise}"))
     }
 
-    /// The standard protections that a workload lacks: replicas, a PodDisruptionBudget, a preStop hook and probes. Each
-    /// covers a case that a given seed may not produce.
+    /// The changes that add the standard protections which a workload lacks: a second replica, a PodDisruptionBudget, a
+    /// preStop hook and probes. They are suggested together, because a single seed may not show the need for each.
     pub(super) fn missing_safeguard_changes(&self, app: AppId) -> Vec<SettingChange> {
         let spec = self.app(app);
         let is_evicted_safely = spec.replicas > 1 || self.can_add_replica(app);
@@ -224,7 +224,8 @@ impl ScenarioIndex<'_> {
         (seconds_rounded_up(delay) + PRE_STOP_SLEEP_MARGIN_S).next_multiple_of(5)
     }
 
-    /// A preStop sleep of at least `seconds`, with the grace period and the sidecar settings that it needs.
+    /// The changes that give the workload a preStop sleep of at least `seconds`, including a longer grace period and
+    /// sidecar settings if the sleep needs them.
     pub(super) fn pre_stop_changes(&self, app: AppId, seconds: u64) -> Vec<SettingChange> {
         let spec = self.app(app);
         let (old, grace) = (seconds_rounded_up(spec.pre_stop), seconds_rounded_up(spec.grace));
@@ -233,13 +234,14 @@ impl ScenarioIndex<'_> {
             new + grace.saturating_sub(old).clamp(*SHUTDOWN_TIME_RANGE_S.start(), *SHUTDOWN_TIME_RANGE_S.end());
 
         let mut changes = Vec::new();
-        // If the sidecar stops first, `spec.pre_stop` is the sidecar's hook rather than the application's.
+        // If the sidecar stops before the application, `spec.pre_stop` holds the sidecar's hook, so the application's
+        // own hook is left alone.
         if new > old && !spec.sidecar_goes_first {
             changes.push(self.duration_change(app, change::PRE_STOP_SETTING, new, "preStop sleep"));
         }
         if self.has_regular_sidecar(app) && (new > old || spec.sidecar_goes_first) {
             changes.push(match self.plan.spec.control_plane.from.at_least(1, 29) {
-                // Source: KEP-753: sidecar containers are enabled by default from 1.29.
+                // Native sidecar containers are enabled by default from Kubernetes 1.29. Source: KEP-753.
                 true => self.workload_change(app, change::NATIVE_SIDECAR_SETTING, true, "a native sidecar"),
                 false => {
                     self.duration_change(app, change::SIDECAR_PRE_STOP_SETTING, new, "preStop sleep in the sidecar")
@@ -295,7 +297,7 @@ impl ScenarioIndex<'_> {
             .then(|| self.workload_change(app, change::SIGTERM_HANDLING_SETTING, "\"drain\"", summary))
     }
 
-    /// The remedy for traffic that fails at a node on its way to a pod.
+    /// The remedy for requests that are routed through a node which has stopped, or to a DaemonSet pod on that node.
     pub(super) fn transit_node_failure_remedy(&self, app: AppId, cause: Cause) -> Remedy {
         let manual = match self.app(app).balancer {
             _ if cause == Cause::DaemonSetPod => {

@@ -1,4 +1,4 @@
-//! The lines of a facts file (`--facts`) with which the user can replace a value that the import assumed.
+//! Suggests lines for a facts file (`--facts`), in which the user states real values that the manifests do not give.
 
 use super::wording::workload_name_prefix;
 use crate::config::printed::printed_key;
@@ -8,8 +8,8 @@ use crate::sim::caveats::Assumption;
 use crate::world::ids::AppId;
 use crate::world::spec::ClientPlacement;
 
-/// Example `--facts` file lines that state the assumed value for the first affected workload. `None` if that file
-/// cannot state the topic, or the workload was not imported.
+/// The lines that the user can put in a `--facts` file to replace `assumption` for its first affected workload. `None`
+/// if a facts file cannot state this kind of value, or if the workload was not imported from manifests.
 pub(super) fn example_facts_file_lines(plan: &Scenario, assumption: &Assumption) -> Option<String> {
     let topic = AssumptionTopic::ALL.into_iter().find(|topic| topic.id() == assumption.id)?;
     let comment = match topic {
@@ -26,13 +26,14 @@ pub(super) fn example_facts_file_lines(plan: &Scenario, assumption: &Assumption)
         | AssumptionTopic::Lameduck => return None,
     };
     let key = topic.scenario_keys().first()?;
-    // The assumed start-up time is a range that ends at 2 s, so show that upper end.
+    // The assumed start-up time is a range, but a facts file takes one duration. Show the range's upper end, 2 s.
     let value = if topic == AssumptionTopic::StartUp { "\"2s\"" } else { assumption.values.get(key)?.as_str() };
     let is_affected = |subject: &&String| assumption.affected.iter().any(|name| name == workload_name_prefix(subject));
     let subject = assumption.of.iter().find(is_affected).or(assumption.of.first())?;
     let app = plan.spec.apps.ids().find(|app| plan.spec.apps[*app].name == workload_name_prefix(subject))?;
     let mut header = format!("workload.{}", workload_key_in_facts_file(plan, app)?);
-    // In a facts file (the user's real values, `--facts`), only the request rate is set per calling workload.
+    // In a `--facts` file, a request rate belongs under the calling workload. All other values belong to the called
+    // one.
     if let Some(caller) = workload_hosting_clients(plan, app, subject).filter(|_| topic == AssumptionTopic::RequestRate)
     {
         header += &format!(".callers.{}", workload_key_in_facts_file(plan, caller)?);

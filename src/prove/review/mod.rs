@@ -1,11 +1,11 @@
-//! Applies a scenario's gaps (input that the import cannot simulate) and assumed values to the final verdict.
+//! Adjusts a verdict for what imported manifests leave open: contents that cannot be simulated, and assumed values.
 //!
 //! [`sim::run`] judges a scenario exactly as written, and so do the runs inside a proof, an advice search and a
-//! comparison. Around those runs, a review does two things:
+//! comparison. Before and after those runs, this module does two things:
 //!
-//! - If a violation is caused only by assumed infrastructure, the command simulates benign infrastructure (more
-//!   capacity, or connection draining) instead, and reports that as an assumption.
-//! - If there is no violation, one run for each topic tests whether a plausible worse value would cause one.
+//! - If a violation is caused only by the assumed node capacity or load balancer, it simulates more capacity or
+//!   connection draining instead, and reports that as an assumption.
+//! - If there is no violation, it runs the scenario once for each kind of assumed value, with a plausible worse value.
 
 mod facts;
 mod variants;
@@ -24,20 +24,22 @@ use crate::sim::outcome::{Reason, Verdict};
 use crate::sim::{self, FinishedRun, Outcome, OutcomeDetailLevel, RunError, RunOptions};
 use crate::world::messages::fact::Fact;
 
-/// The kinds of assumed infrastructure value that may be to blame for a violation.
+/// The kinds of assumed value that describe the infrastructure. A failing scenario is retried with more favorable
+/// values for them.
 const INFRASTRUCTURE_TOPICS: [AssumptionTopic; 3] =
     [AssumptionTopic::LoadBalancer, AssumptionTopic::NodeSize, AssumptionTopic::NodeCount];
-/// The number of seeds that must pass with more favorable infrastructure before the assumed infrastructure is blamed
-/// for a violation. A single pass could be due to different timing.
+/// A violation is blamed on the assumed node capacity or load balancer only if this many seeds pass with more favorable
+/// values. A single pass could be due to different timing.
 const CONFIRMATION_SEEDS: u64 = 3;
 /// A pod unscheduled for longer than this is taken to fit on no node. An estimate above a scheduler failover.
 const MAX_NORMAL_POD_PENDING_TIME: Span = Span::secs(30);
 /// The progress label while more favorable infrastructure is tested in place of the assumed infrastructure.
 const FAVORABLE_INFRA_PROGRESS_LABEL: &str = "testing the assumed infrastructure";
-/// The progress label while worse values are tested in place of the values that the import assumed.
+/// The progress label while a scenario's assumed values are replaced by worse ones to test the verdict.
 const WORSE_VALUES_PROGRESS_LABEL: &str = "testing the assumptions";
 
-/// Runs one seed like [`sim::run`], and applies the scenario's unsimulated input and assumed values to the verdict.
+/// Runs one seed like [`sim::run`], and adjusts the verdict for the manifest contents that could not be simulated and
+/// for the values that were assumed.
 ///
 /// A scenario with assumed values takes extra runs, whose number does not depend on the number of workloads.
 ///
@@ -76,8 +78,8 @@ pub fn run_with_progress(
     Ok(finished)
 }
 
-/// The scenario with plausible worse values in place of the assumed values of these topics. `None` if there is no worse
-/// value.
+/// A copy of the scenario in which these kinds of assumed value, such as SIGTERM handling, are replaced by plausible
+/// worse ones. `None` if there is no worse value.
 pub(super) fn with_worse_assumptions(plan: &Scenario, topics: &[AssumptionTopic]) -> Option<Scenario> {
     topics.iter().fold(None, |so_far: Option<Scenario>, topic| {
         let worse = variants::with_worse_assumed_values(so_far.as_ref().unwrap_or(plan), *topic);
@@ -85,7 +87,6 @@ pub(super) fn with_worse_assumptions(plan: &Scenario, topics: &[AssumptionTopic]
     })
 }
 
-/// The progress callback and cancellation flag of the runs that test assumed values.
 #[derive(Clone, Copy)]
 pub(super) struct ProgressAndCancellation<'a> {
     watch: RunOptions<'a>,
@@ -101,29 +102,31 @@ impl<'a> ProgressAndCancellation<'a> {
     }
 }
 
-/// Records whether infrastructure values that the import guessed cause a violation, and so must be replaced.
+/// Records whether a scenario fails only because of its assumed node capacity or load balancer. If so, more favorable
+/// values are simulated instead.
 pub(super) struct AssumptionReview {
     seed: u64,
     blamed_assumption: Option<ViolationDueToAssumption>,
 }
 
-/// A violation that disappears when the values assumed for `topics` are replaced by more favorable ones.
+/// A violation that disappears when some kinds of assumed value (`topics`), such as the node count, are made more
+/// favorable.
 struct ViolationDueToAssumption {
     topics: Vec<AssumptionTopic>,
     /// The run with the assumed values, and the objects that get more favorable values.
     failing_run: SensitivityRun,
 }
 
-/// A run in which values that the import assumed are replaced, to test whether the verdict depends on them.
+/// A run in which some of the scenario's assumed values are replaced, to test whether the verdict depends on them.
 struct SensitivityRun {
-    /// The workloads, client groups or node pools whose values were changed.
+    /// The workloads, client groups or node pools whose assumed values were replaced.
     changed_objects: BTreeSet<String>,
     /// The run's outcome, or `None` if the values could not be simulated.
     outcome: Option<Outcome>,
 }
 
 impl AssumptionReview {
-    /// Creates a review of a scenario's assumed values that replaces none of the assumed infrastructure.
+    /// The result for a scenario that is simulated with its assumed node capacity and load balancer unchanged.
     pub(super) const fn keeping_assumed_values(seed: u64) -> AssumptionReview {
         AssumptionReview { seed, blamed_assumption: None }
     }
@@ -140,8 +143,8 @@ impl AssumptionReview {
         })
     }
 
-    /// Checks whether assumed infrastructure alone caused a violation in the finished run `first_run`, starting with
-    /// its seed.
+    /// If `first_run` failed, checks whether it would pass with more node capacity or connection draining than was
+    /// assumed.
     fn from_run(
         plan: &Scenario,
         first_run: &FinishedRun,
@@ -168,21 +171,21 @@ impl AssumptionReview {
         Ok(AssumptionReview::keeping_assumed_values(seed))
     }
 
-    /// Whether more favorable infrastructure is simulated in place of the assumed infrastructure.
+    /// Whether the scenario fails only because of its assumed node capacity or load balancer, which are then replaced.
     pub(super) const fn uses_favorable_infrastructure(&self) -> bool {
         self.blamed_assumption.is_some()
     }
 
-    /// The scenario to simulate: `plan`, with more favorable infrastructure if the assumed values alone cause a
-    /// violation.
+    /// Returns `scenario` unchanged, or a copy with more node capacity or connection draining if it fails only because
+    /// of the values assumed for those.
     pub(super) fn scenario_to_simulate<'p>(&self, plan: &'p Scenario) -> Cow<'p, Scenario> {
         let blamed = self.blamed_assumption.as_ref();
         let benign = blamed.and_then(|it| variants::with_favorable_assumed_values(plan, &it.topics)?.scenario.ok());
         benign.map_or(Cow::Borrowed(plan), Cow::Owned)
     }
 
-    /// Lists the unsimulated input and assumed values of `scenario`. If `simulated_verdict` is `holds`, also
-    /// tests whether worse values would change that verdict.
+    /// Lists the scenario's input that could not be simulated, and its assumed values. If `simulated_verdict` is
+    /// `holds`, also simulates a worse value for each assumption to see whether the upgrade would then fail.
     pub(super) fn caveats(
         &self,
         scenario: &Scenario,
@@ -231,8 +234,8 @@ impl SensitivityRun {
         Ok(SensitivityRun { changed_objects: worse.changed_objects, outcome: finished.map(|run| run.outcome) })
     }
 
-    /// Reports whether this run's replacement for an assumed value changes the verdict. If a changed workload loses
-    /// requests or risks losing them, its value is blamed. Otherwise any changed value may be the cause.
+    /// Describes an assumed value, and whether replacing it in this run changed the verdict. If some of the changed
+    /// workloads lost requests or were at risk, only their values are blamed. Otherwise all changed values are.
     fn describe_tested_assumption(
         &self,
         plan: &Scenario,
@@ -317,8 +320,9 @@ fn passes_confirmation_seeds(
     Ok(true)
 }
 
-/// The assumed infrastructure that may have caused the violation in `run`. Nodes are suspects only if a pod lacked a
-/// node: otherwise more nodes would merely change the order of evictions, and could hide a problem of the workload.
+/// The kinds of assumed value, such as the node count, that may have caused the violation in `run`. Node capacity is
+/// included only if a pod stayed Pending. Otherwise more nodes would merely change the order of evictions, and could
+/// hide a problem of the workload.
 fn assumptions_suspected_in_failure(
     plan: &Scenario,
     run: &FinishedRun,

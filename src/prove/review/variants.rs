@@ -11,14 +11,16 @@ use crate::scenario::assumed::{AssumptionTopic, ReplicationTopic};
 use crate::scenario::{self, Scenario, ScenarioError};
 use crate::world::spec::{AppSpec, ExternalPolicy, ReplicatedApp, worst_case_time};
 
-/// The upper end of the default pod start-up time. A slower start-up is tested only if the workload's probes allow more
-/// time than this.
+/// The upper end of the default range of pod start-up times. A slower start-up is tested only if the workload's probes
+/// would tolerate more than this.
 const DEFAULT_START_UP_TIME_MAX: Span = Span::secs(2);
 /// The factor by which the real request rate may plausibly exceed the assumed one. An estimate.
 const WORST_CASE_REQUEST_RATE_FACTOR: i64 = 10;
-/// The factor by which a catch-up or a change of leader may plausibly take longer than assumed. An estimate.
+/// How many times longer than assumed a replicated application may plausibly take to catch up or change its leader. An
+/// estimate.
 const WORST_CASE_REPLICATION_TIME_FACTOR: u64 = 10;
-/// The shortest time that is tested as a slow catch-up or change of leader. An estimate.
+/// When a replicated application is tested with a slower catch-up or leader change, that step takes at least this long.
+/// An estimate.
 const MIN_SLOW_REPLICATION_TIME: Span = Span::secs(30);
 /// How many times more or larger nodes the real cluster may plausibly have; an estimate.
 const BEST_CASE_NODE_CAPACITY_FACTOR: i64 = 2;
@@ -26,7 +28,7 @@ const BEST_CASE_NODE_CAPACITY_FACTOR: i64 = 2;
 const AWS_LB_DRAINING_TIMEOUT: &str = "300s";
 /// The load balancer preset that drops requests most readily: a Classic ELB has no connection draining by default.
 const LB_PRESET_WITHOUT_CONNECTION_DRAINING: &str = "elb-classic";
-/// The preset that is slowest to notice that a node has no pod left under `externalTrafficPolicy: Local`.
+/// The load balancer preset that is slowest to notice that a node has no pod left under `externalTrafficPolicy: Local`.
 const LB_PRESET_WITH_SLOWEST_HEALTH_CHECK: &str = "nlb-local";
 /// A preStop hook of this length outlasts the health checks of [`LB_PRESET_WITH_SLOWEST_HEALTH_CHECK`]; an estimate.
 const PRE_STOP_TO_OUTLAST_HEALTH_CHECKS: Span = Span::secs(40);
@@ -36,7 +38,7 @@ const GENERIC_LOAD_BALANCER_PRESET: &str = "generic";
 /// A scenario with other values in place of the assumed ones.
 pub(super) struct ModifiedScenario {
     pub(super) scenario: Result<Scenario, ScenarioError>,
-    /// The workloads, client groups or node pools whose values were replaced.
+    /// The workloads, client groups or node pools whose assumed values were replaced.
     pub(super) changed_objects: BTreeSet<String>,
 }
 
@@ -53,11 +55,12 @@ pub(super) fn alternative_strategy(strategy: &str) -> &'static str {
     }
 }
 
-/// Replaces the assumed values of `topic` by plausible worse ones. `None` if there is no worse value.
+/// A copy of the scenario in which one kind of assumed value, such as the start-up time, is replaced by a plausible
+/// worse one. `None` if there is no worse value.
 pub(super) fn with_worse_assumed_values(scenario: &Scenario, topic: AssumptionTopic) -> Option<ModifiedScenario> {
     let apps = scenario.spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect_map();
     let index = ScenarioIndex::new(scenario);
-    // The import sizes a cluster to be two thirds full, so removing a third of the capacity leaves none spare.
+    // A cluster whose size was assumed is two thirds full, so removing a third of its capacity leaves none spare.
     let full = |capacity: i64| capacity - capacity / 3;
     modify_tables_with_assumptions(scenario, &[topic], |topic, name, table| match topic {
         AssumptionTopic::Strategy => {
@@ -116,8 +119,8 @@ fn worsen_replication_setting(table: &mut Table, topic: ReplicationTopic, applic
     set_string_if_different(table, topic.id_keys_and_noun().keys[0], &time.to_string())
 }
 
-/// Replaces the assumed infrastructure of `topics` by infrastructure that is less likely to cause a violation. `None`
-/// if nothing can be replaced.
+/// A copy of the scenario with more node capacity, or with connection draining, in place of the assumed values that
+/// `topics` selects. `None` if nothing can be replaced.
 pub(super) fn with_favorable_assumed_values(
     scenario: &Scenario,
     topics: &[AssumptionTopic],
@@ -145,8 +148,9 @@ pub(super) fn with_favorable_assumed_values(
     })
 }
 
-/// Calls `change` on the TOML table of each workload, client group or node pool with an assumed value in `topics`.
-/// `change` returns whether it edited the table. The result keeps `plan`'s hash, pass criteria and assumed values.
+/// Returns a copy of the scenario in which `change` has edited the TOML table of each workload, client group or node
+/// pool that has one of these kinds of assumed value. `change` returns whether it edited the table. `None` if it edited
+/// none. The copy keeps the original's hash, pass criteria and list of assumed values.
 fn modify_tables_with_assumptions(
     plan: &Scenario,
     topics: &[AssumptionTopic],
@@ -191,7 +195,8 @@ fn set_string_if_different(table: &mut Table, key: &str, text: &str) -> bool {
     differs
 }
 
-/// Applies `transform` to the integer values of the keys that belong to `topic`. Returns whether any value changed.
+/// Applies `transform` to the integers in `table` that hold this kind of assumed value, such as a node's CPU and
+/// memory. Returns whether any value changed.
 fn map_assumed_integer_values(table: &mut Table, topic: AssumptionTopic, transform: impl Fn(i64) -> i64) -> bool {
     let mut differs = false;
     for key in topic.scenario_keys() {

@@ -1,4 +1,5 @@
-//! Describes a value that the import assumed, the worse value that was tested, and the result of that test.
+//! Builds the sentences about a value that was assumed for imported manifests: the value itself, the alternative that
+//! was tested, and the result.
 
 use super::variants::{alternative_strategy, can_stop_before_lb_notices};
 use crate::base::Collect;
@@ -16,7 +17,7 @@ pub(super) fn workload_name_prefix(subject: &str) -> &str {
     subject.split_once('/').map_or(subject, |(workload, _)| workload)
 }
 
-/// Lists names after their noun, such as "workloads `a` and `b`".
+/// Formats names with their noun, such as "workloads `a` and `b`". A long list ends in "and 2 more".
 fn format_name_list(noun: &str, item_names: &[impl AsRef<str>]) -> String {
     let mut names = item_names.iter().map(|name| format!("`{}`", workload_name_prefix(name.as_ref()))).collect_vec();
     names.dedup();
@@ -36,8 +37,8 @@ fn assumed_value(assumed: &AssumedValuesEntry, index: usize) -> &str {
     assumed.values.get(index).map_or("", |(_, value)| value.trim_matches('"'))
 }
 
-/// Describes what was assumed about `subjects`. If `is_benign`, a more favorable value was simulated instead of the
-/// scenario's.
+/// Describes what was assumed about `subjects`, the affected workloads or node pools. If `is_favorable`, describes the
+/// more favorable value that was simulated instead.
 pub(super) fn describe_assumption(assumed: &AssumedValuesEntry, subjects: &[&String], is_benign: bool) -> String {
     let is_about_nodes = matches!(assumed.topic, AssumptionTopic::NodeCount | AssumptionTopic::NodeSize);
     let kind = if is_about_nodes { "node pool" } else { "workload" };
@@ -73,7 +74,8 @@ pub(super) fn describe_assumption(assumed: &AssumedValuesEntry, subjects: &[&Str
     }
 }
 
-/// Describes the worse value that was tested in place of an assumed value, as the start of a sentence.
+/// Describes the conditions under which an assumed value was tested, as the start of a sentence, such as `With a third
+/// fewer nodes`. `is_favorable` means that a more favorable value replaced the assumed one.
 pub(super) fn describe_tested_condition(scenario: &Scenario, assumed: &AssumedValuesEntry, is_benign: bool) -> String {
     match assumed.topic {
         AssumptionTopic::Strategy => {
@@ -122,7 +124,8 @@ pub(super) fn describe_run_failure(outcome: &Outcome, affected: &[String]) -> St
     }
 }
 
-/// The command-line option with which the user replaces the value that the import assumed for `subject`.
+/// The command-line option with which the user sets the real value in place of an assumed one. `subject` is the
+/// workload, client group or node pool that the value belongs to.
 pub(super) fn cli_option_to_set_real_value(topic: AssumptionTopic, subject: &str) -> String {
     let clients = || subject.replacen('/', ".traffic.", 1);
     match topic {

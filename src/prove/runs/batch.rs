@@ -28,7 +28,7 @@ pub enum SearchFailure {
         why: String,
         /// The seed that reproduces the error.
         seed: u64,
-        /// The injected faults that reproduce the error.
+        /// The faults that were injected into the run that ended in this error.
         faults: Vec<FaultKeys>,
         /// Whether the cluster never became healthy, which is an error in the scenario rather than in the simulator.
         never_healthy: bool,
@@ -64,8 +64,8 @@ pub trait Journal {
     /// # Errors
     /// Returns the reason if the result cannot be stored.
     fn keep(&mut self, batch: &str, tally: &RunTotals) -> Result<(), String>;
-    /// The flaws and residual risks (avoidable and unavoidable harm from faults) of a completed batch. If this returns
-    /// `None`, a batch that may have found such harm is run again.
+    /// The stored flaws and residual risks (avoidable and unavoidable harm from faults) of a completed batch of runs.
+    /// If this returns `None` for a batch that may have found such harm, the batch is run again.
     fn known_violations(&self, _batch: &str) -> Option<Violations> {
         None
     }
@@ -113,8 +113,8 @@ pub struct ExecOptions<'a> {
     /// Progress callback with the stage name, the work done and the total (0 if unknown). Called from any thread, but
     /// never concurrently.
     pub progress: &'a (dyn Fn(&str, u64, u64) + Sync),
-    /// Cancellation flag. Once it is set, the search returns its partial result if `over` is true, and an error
-    /// otherwise.
+    /// Cancellation flag. Once it is set, the search stops. It returns its partial result if the `over` callback says
+    /// that the time budget has run out, and an error otherwise.
     pub stop: &'a AtomicBool,
     /// Returns whether the time budget has run out. Called between batches and after a cancellation.
     pub over: &'a (dyn Fn() -> bool + Sync),
@@ -129,13 +129,13 @@ pub(in crate::prove) struct BatchRunner<'a, 'w> {
     pool: rayon::ThreadPool,
     /// The name and result of each completed batch, in order.
     pub(in crate::prove) batches: Vec<(String, BatchResult)>,
-    /// How often the search has checked its time limit. `timed_out_at_check` is the first check past the limit.
+    /// How often the search has checked its time limit so far.
     time_check_count: u64,
     timed_out_at_check: Option<u64>,
     last_progress: Mutex<ProgressState>,
 }
 
-/// The search stage and the amount of work done that were last passed to the progress callback.
+/// The arguments of the last call of the progress callback.
 #[derive(Debug, Default)]
 struct ProgressState {
     stage_name: String,
@@ -155,7 +155,6 @@ impl ProgressState {
     }
 }
 
-/// The summary of one run, or the error that ended it.
 pub(in crate::prove) type RunResult = Result<RunSummary, SearchFailure>;
 
 impl<'a, 'w> BatchRunner<'a, 'w> {
@@ -187,8 +186,8 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         self.timed_out_at_check.is_some()
     }
 
-    /// The number of time budget checks that passed before the budget ran out. The sequence of checks is deterministic,
-    /// so a verifier that stops at the same check gets the same result.
+    /// If the time budget has run out, how often it had been checked before that. The sequence of checks is
+    /// deterministic, so a verifier that stops at the same check gets the same result.
     pub(in crate::prove) const fn time_checks_before_timeout(&self) -> Option<u64> {
         self.timed_out_at_check
     }
@@ -206,15 +205,15 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         self.work.stop
     }
 
-    /// The callback that returns whether the time budget has run out.
     pub(in crate::prove) fn timeout_callback(&self) -> &'w (dyn Fn() -> bool + Sync) {
         self.work.over
     }
 
-    /// Reports progress. If `total` is known, each item that `map_parallel` then finishes is reported too.
+    /// Calls the progress callback. If `total` is not 0, `map_parallel` then reports further progress after each item.
     pub(in crate::prove) fn report_progress(&self, stage_name: &str, done: u64, total: u64) {
         let mut told = self.last_progress.lock().unwrap_or_else(PoisonError::into_inner);
-        // Keep the reported progress from decreasing: a fault injection that is also run in full is counted twice.
+        // Never report less progress than before. `map_parallel` may have counted ahead, because some fault injections
+        // are simulated twice.
         let done = if told.stage_name == stage_name && total > 0 { done.max(told.done) } else { done };
         *told = ProgressState { stage_name: stage_name.to_owned(), done, total };
         (self.work.progress)(stage_name, done, total);
@@ -232,7 +231,7 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
             ProgressState::report_item_done(told, progress);
             result
         };
-        // Items can differ a hundredfold in duration, so hand them to threads one at a time.
+        // One item can take a hundred times as long as another, so hand the items to the threads one at a time.
         self.pool.install(|| items.par_iter().with_max_len(1).map(counted).collect::<Vec<_>>())
     }
 
@@ -244,8 +243,8 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         self.work.journal.keep_run(name, run).map_err(SearchFailure::Journal)
     }
 
-    /// The error for a cancelled batch of runs. If the time limit caused it, also records the last time check before
-    /// the batch, so that verification of the stored results stops at the same point.
+    /// Returns `Over` if the batch was cancelled by the time limit, and `Stopped` otherwise. `Over` is recorded as if
+    /// the last time check had failed, so that verifying the certificate stops before the same batch.
     fn cancellation_error(&mut self) -> SearchFailure {
         if !(self.work.over)() {
             return SearchFailure::Stopped;
@@ -320,7 +319,6 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
     }
 }
 
-/// Maps the error for an exhausted time budget to `None`.
 pub(in crate::prove) fn none_if_timed_out<T>(result: Result<T, SearchFailure>) -> Result<Option<T>, SearchFailure> {
     match result {
         Err(SearchFailure::Over) => Ok(None),

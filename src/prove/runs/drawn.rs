@@ -52,7 +52,8 @@ impl RunEnding {
         }
     }
 
-    /// Whether the upgrade tool has exited.
+    /// Whether the upgrade tool exited, with or without success. False if it was still waiting or working when the run
+    /// ended.
     pub const fn is_final(self) -> bool {
         match self {
             RunEnding::Completed | RunEnding::RolledBack | RunEnding::Failed => true,
@@ -144,7 +145,7 @@ impl RunMetrics {
         f64::from_bits(self.node_hours_bits)
     }
 
-    /// The price of the extra node-hours, if a node pool has a price.
+    /// The price of the node-hours above the cluster's normal size. `None` if no node pool has a price.
     pub(crate) fn extra_cost(&self) -> Option<f64> {
         self.cost_bits.map(f64::from_bits)
     }

@@ -71,7 +71,7 @@ impl SeedHistograms {
         for (mine, theirs) in mine.into_iter().zip([&other.lost, &other.seconds, &other.first_lost]) {
             for (value, count) in theirs {
                 let sum = mine.entry(*value).or_default();
-                // Saturate, because the counts may come from a file that was edited by hand.
+                // Use saturating addition, because the counts may come from a hand-edited file.
                 *sum = sum.saturating_add(*count);
             }
         }

@@ -37,7 +37,7 @@ pub struct RunTotals {
     pub events: u64,
     /// For each combination of injected fault kinds, the number of runs and of runs that show the upgrade unsafe.
     pub by_kind: BTreeMap<String, Counts>,
-    /// The number of refuting runs, by the first invariant that they violated.
+    /// The number of failing runs, by the name of the first invariant that each violated.
     pub by_law: BTreeMap<String, u64>,
     /// The time at risk of dropping requests without and with the upgrade, for fault kinds that were run both ways.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -48,8 +48,9 @@ pub struct RunTotals {
     pub lost_max: u64,
     /// The lowest etcd failure tolerance in any run. `None` if etcd is not observable.
     pub margin_min: Option<i64>,
-    /// The failing run to show as the example. Chosen by catalog order of the violated invariant, then by the most time
-    /// at risk of dropping requests that the upgrade adds to the faults, then by run order.
+    /// The failing run to show as the example, if any run failed. It is the one whose violated invariant comes first in
+    /// the catalog. Ties go to the run in which the upgrade adds the most time at risk of dropping requests, and then
+    /// to the earlier run.
     pub first: Option<RefutingRun>,
     /// Histograms of the runs' lost requests and durations.
     #[serde(default)]
@@ -91,7 +92,8 @@ pub struct RefutingRun {
 }
 
 impl RefutingRun {
-    /// Sorts failing runs by catalog order of the violated invariant, then by most added time at risk of request loss.
+    /// Ranks failing runs as examples, lowest first: by the violated invariant's position in the catalog, then by the
+    /// most time at risk of dropping requests that the upgrade added.
     fn example_rank(&self) -> (usize, std::cmp::Reverse<u64>) {
         let law = laws::CATALOG.iter().position(|law| law.name() == self.law).unwrap_or(usize::MAX);
         let ordinary = self.ordinary.as_ref().map_or(0, |cost| cost.exposed);
@@ -100,8 +102,8 @@ impl RefutingRun {
 }
 
 impl RunTotals {
-    /// Whether two tallies agree in everything but the wording of their example of a refuting run, which may change
-    /// between releases.
+    /// Whether two sets of totals are equal, ignoring the message of their example run. That wording may change between
+    /// releases.
     pub(in crate::prove) fn has_same_results(&self, other: &RunTotals) -> bool {
         let without_message = |tally: &RunTotals| {
             let first = tally.first.clone().map(|witness| RefutingRun { message: String::new(), ..witness });
@@ -288,7 +290,7 @@ impl RunAggregator {
         &self.tally
     }
 
-    /// The totals and the violations of the runs that were added one by one.
+    /// Returns the totals over all added runs, together with the violations of the runs that [`Self::add`] added.
     pub(in crate::prove) fn into_batch_result(mut self) -> BatchResult {
         BatchResult { violations: std::mem::take(&mut self.violations), tally: self.finish() }
     }

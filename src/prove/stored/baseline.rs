@@ -29,7 +29,7 @@ pub struct AcceptedResult {
     /// The proof's options (faults, kinds, invariants, seeds) and the model version. Results with different options are
     /// not compared.
     pub asked: String,
-    /// Whether the accepted search result found the upgrade plan unsafe (verdict `refuted`).
+    /// Whether the proof that was accepted as the baseline found the upgrade plan unsafe (verdict `refuted`).
     pub refuted: bool,
     /// Number of failing runs, by number of injected faults.
     pub refuting: BTreeMap<u32, u64>,
@@ -39,13 +39,14 @@ pub struct AcceptedResult {
     pub exposed_s: f64,
     /// The lowest etcd failure tolerance in any run. `None` if etcd is not observable.
     pub margin: Option<i64>,
-    /// Whether the accepted search ran out of time. If so, its incomplete figures are not compared with later results.
+    /// Whether the proof that was accepted as the baseline stopped early, for example at its time limit. If so, only
+    /// its verdict is compared with later proofs.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unfinished: bool,
 }
 
-/// The keys that a baseline file has beside those of [`Baseline`], each by plan. Parse this type and `Baseline` from
-/// the same text. Entries from earlier releases lack these keys.
+/// The accepted harm from faults in a baseline file, by scenario and strategy. It is stored next to the keys of
+/// [`Baseline`], so parse both types from the same text. Files from earlier releases lack these keys.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
@@ -117,7 +118,7 @@ impl Default for Baseline {
     }
 }
 
-/// The key under which a proof's accepted result is stored for regression checks: scenario name and strategy.
+/// The key of a proof's entry in a baseline file: the scenario's name and the strategy, such as `book-ch18 kops-1.15`.
 pub fn baseline_key(proof: &Proof) -> String {
     format!("{} {}", proof.scenario.name, proof.strategy)
 }
@@ -165,7 +166,8 @@ impl AcceptedResult {
         self.asked.split_once(MODEL_VERSION_SEPARATOR).map_or(&self.asked, |(question, _)| question)
     }
 
-    /// Describes each proof option in which `question` (formatted options) differs from this accepted result.
+    /// Lists the proof options that differ between this baseline entry and `question`, one line each. `question` is the
+    /// output of [`format_options`].
     pub fn apart(&self, question: &str) -> Vec<String> {
         let (before, now) = (split_proof_options(self.question()), split_proof_options(question));
         let differ = before.iter().zip(&now).filter(|(before, now)| before != now);

@@ -40,7 +40,8 @@ pub struct Certificate {
     pub hash: String,
     /// Version of the simulation model.
     pub model_version: String,
-    /// Fingerprint of the random number samplers that produced the runs.
+    /// A hash of sample outputs of the simulator's random number generators. Only a build with the same hash can repeat
+    /// the runs.
     pub samplers: String,
     /// The options of the search over seeds and faults.
     pub asked: StoredProveOptions,
@@ -48,14 +49,15 @@ pub struct Certificate {
     pub verdict: String,
     /// One hash over the digests of all simulation runs that this proof certificate covers.
     pub digest: String,
-    /// If the search ran out of time, the number of time limit checks that passed first. Otherwise `None`.
+    /// If the search ran out of time, how often it had checked its time limit before that. Verification stops at the
+    /// same check.
     pub over_after: Option<u64>,
     /// The name and result of each batch of simulation runs, in order.
     pub batches: Vec<(String, RunTotals)>,
 }
 
-/// The keys that a certificate file has beside those of [`Certificate`]. Parse this type and `Certificate` from the
-/// same text. Files from earlier releases lack these keys.
+/// The harm from faults that a certificate file records. It is stored next to the keys of [`Certificate`], so parse
+/// both types from the same text. Files from earlier releases lack these keys.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct CertifiedRisks {
@@ -131,13 +133,14 @@ pub struct StoredProveOptions {
     /// Whether the search was asked to stop after the first batch of runs that shows the upgrade to be unsafe.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fail_fast: bool,
-    /// Version of the proof's search algorithm, which determines the order and length of the runs.
+    /// The [`SearchVersion`] of the search, which determines the order and length of its runs. It is 4 if the search
+    /// began with a sample of single faults.
     #[serde(default = "first_search_version", skip_serializing_if = "is_first_search_version")]
     pub course: u32,
     /// The expected faults per hour, if the numbers of faults were weighted by probability.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub faults_per_hour: Option<f64>,
-    /// The names of the custom invariants, strategies and fault kinds that the proving program added.
+    /// The names of the custom invariants, strategies and fault kinds that were registered through the library API.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub own: Vec<String>,
 }
@@ -156,7 +159,6 @@ fn is_first_search_version(version: &u32) -> bool {
 #[error("{0}")]
 pub struct UnusableCertificate(pub String);
 
-/// The verdict's name in JSON.
 const fn verdict_json_name(verdict: Verdict) -> &'static str {
     match verdict {
         Verdict::Holds => "holds",
@@ -165,7 +167,6 @@ const fn verdict_json_name(verdict: Verdict) -> &'static str {
     }
 }
 
-/// The names of all custom invariants, strategies and fault kinds.
 fn custom_definition_names(custom_catalog: &Extensions) -> Vec<String> {
     custom_catalog
         .laws()
@@ -213,7 +214,8 @@ fn version_mismatch(version_kind: &str, build_version: &str, certificate_version
 }
 
 impl Certificate {
-    /// The scenario and proof options, for a certificate that uses no custom extensions.
+    /// The scenario and proof options that the certificate records. Use [`Certificate::question_with`] if the proof
+    /// used custom invariants, strategies or fault kinds.
     ///
     /// # Errors
     /// If this build cannot verify the certificate.
@@ -221,7 +223,8 @@ impl Certificate {
         self.question_with(&Extensions::default())
     }
 
-    /// The scenario and proof options, resolved with the custom extensions in `own`.
+    /// The scenario and proof options that the certificate records. `own` supplies the custom invariants, strategies
+    /// and fault kinds that they name.
     ///
     /// # Errors
     /// If this build cannot verify the certificate.
@@ -293,8 +296,8 @@ impl Certificate {
         SearchOptions { reach, fail_fast: self.asked.fail_fast || self.must_rerun_until_refuted(), part: None }
     }
 
-    /// Whether an older simulation model refuted the plan and then ran out of time. The current model may need more
-    /// runs, so the repeated search ignores that time limit until it refutes the plan too.
+    /// Whether the certificate is from an older simulation model, found a failing run, and then ran out of time. The
+    /// current model may need more runs to find a failure, so the repeated search ignores the recorded time limit.
     fn must_rerun_until_refuted(&self) -> bool {
         self.is_of_older_model() && self.over_after.is_some() && self.verdict == verdict_json_name(Verdict::Refuted)
     }
@@ -318,14 +321,16 @@ impl Certificate {
         search::prove_in_mode(plan, ask, mode, work)
     }
 
-    /// Whether the original search had run out of time at its `look`-th check of the time limit, counted from 0.
+    /// Whether the original search was out of time when it checked its time limit for the `look`-th time, counted from
+    /// 0. A repeated search uses this to stop at the same point.
     pub fn was_over(&self, look: u64) -> bool {
         self.over_after.is_some_and(|after| look >= after) && !self.must_rerun_until_refuted()
     }
 
     /// Returns a message if the certificate's recorded hash does not match its scenario. Simulates nothing.
     pub fn forged(&self, plan: &Scenario) -> Option<String> {
-        // The original scenario file may have had no `name`, but the certificate's copy of it always has one.
+        // The embedded scenario always has a `name` key, but the hashed original file may have had none. So also accept
+        // the hash of the scenario without that key.
         let unnamed = || {
             let mut table = plan.table.clone();
             table.entries.retain(|(key, _)| key.name != "name");
@@ -340,7 +345,8 @@ impl Certificate {
         })
     }
 
-    /// Describes how the verdict of `anew` differs from this certificate's, from an older simulation model, if it does.
+    /// For a certificate of an older simulation model: describes how its verdict differs from that of `anew`, the same
+    /// proof under the current model. `None` if the verdicts agree.
     pub fn correction(&self, anew: &Proof) -> Option<String> {
         let corrected = self.verdict != verdict_json_name(anew.verdict);
         corrected.then(|| {
@@ -418,8 +424,8 @@ impl<'c> Verifier<'c> {
         }
     }
 
-    /// Also checks each batch's recorded flaws and residual risks (avoidable and unavoidable harm from faults). Without
-    /// that record, every batch that may have found such harm is run again.
+    /// Makes the verifier also compare each repeated batch's harm from faults with the record in `risks`. Without that
+    /// record, every batch that may have found such harm must be run again.
     pub fn with_risks(self, risks: &'c CertifiedRisks) -> Verifier<'c> {
         Verifier { violations: risks.violations.as_ref(), ..self }
     }

@@ -105,8 +105,8 @@ impl Caveats {
         if simulated == Verdict::Holds && self.objection().is_some() { Verdict::Undecided } else { simulated }
     }
 
-    /// Describes each unsimulated input ([`GAP`]) and assumed value ([`ASSUMPTION`]) that keeps the upgrade from
-    /// passing. Each description is paired with the matching constant.
+    /// The reasons why an upgrade without violations still does not pass, each with its description. The reason is
+    /// [`GAP`] for input that could not be simulated, and [`ASSUMPTION`] for an assumed value under `--strict`.
     pub(crate) fn caveats_preventing_a_pass(&self) -> impl Iterator<Item = (&'static str, String)> {
         let gaps = self.open_gaps().map(|gap| (GAP, gap.warning_text()));
         gaps.chain(self.strict_assumption_warnings().map(|warning| (ASSUMPTION, warning)))

@@ -24,7 +24,8 @@ pub(crate) struct ObservedWorkloadProblems {
     pub(crate) client_groups_at_risk: Vec<GroupId>,
     pub(crate) downtime: Option<WorkloadDowntime>,
     pub(crate) pdb_violation: Option<ObservedEvent>,
-    /// How the workload's replicated application first lost quorum, and its total time without quorum.
+    /// If the workload is a replicated application that lost quorum: its state at the first loss, and its total time
+    /// without quorum.
     pub(crate) quorum_loss: Option<(QuorumState, Span)>,
     /// The number of Ready pods at the end, if that is too few for the workload to be available.
     pub(crate) ready_pods_if_unavailable: Option<u32>,
@@ -39,7 +40,7 @@ pub(crate) struct ObservedWorkloadProblems {
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct DelayedDnsQueryTime {
     pub(crate) total: Span,
-    /// The part of the DNS delay (`total`) during which no request was at risk of being dropped for another reason.
+    /// The part of `total` during which no request was at risk for any other reason.
     pub(crate) beyond_other_risks: Span,
 }
 
@@ -66,7 +67,8 @@ impl ObservedWorkloadProblems {
         (self.lost_requests > 0 || !self.time_at_risk.is_zero()).then_some(severity)
     }
 
-    /// Whether the scenario tolerates the workload's request failures, because of their severity or their duration.
+    /// Whether the scenario accepts the workload's failed requests: through `--accept`, or because they stay within the
+    /// workload's own limit on time at risk.
     pub(crate) fn accepts_request_failure(&self, scenario: &Scenario, app: AppId, severity: Severity) -> bool {
         let is_within = |limit: &Span| self.ready_pods_if_unavailable.is_none() && self.time_at_risk <= *limit;
         scenario.accepts_finding(app, severity) || scenario.time_at_risk_limits().get(&app).is_some_and(is_within)

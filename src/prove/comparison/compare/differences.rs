@@ -34,7 +34,8 @@ pub struct SettingDifference {
     pub key: String,
     /// Why the setting differs.
     pub kind: DifferenceKind,
-    /// The setting's value by variant name. For an ignored setting, `ignored` for each variant that ignores it.
+    /// The setting's value by variant name. If `kind` is `Ignored`, only the variants that ignore the setting are
+    /// listed, each with the text `ignored`.
     pub values: BTreeMap<String, String>,
     /// A human-readable summary of the values by strategy. The wording may change between releases.
     pub message: String,
@@ -74,12 +75,12 @@ fn differing_defaults(variants: &[VariantRuns<'_>]) -> BTreeMap<String, Vec<Opti
     if plans().map(|plan| plan.strategy.name()).collect_set().len() < 2 {
         return BTreeMap::new();
     }
-    // For each setting path: the distinct values that variants get by default, and the distinct values overall.
+    // Maps each setting's path to two sets of values: those that variants got by default, and those of all variants.
     let mut seen: BTreeMap<String, (BTreeSet<String>, BTreeSet<String>)> = BTreeMap::new();
     for plan in plans() {
         let given = infrastructure_settings(&plan.table);
         for (path, value) in effective_settings(plan) {
-            // `group = "NAME"` is short for `group.preset = "NAME"`.
+            // A value of `TABLE.preset` also counts as given if the scenario uses the shorthand `TABLE = "NAME"`.
             let is_given = given.contains_key(&path) || given.contains_key(path.trim_end_matches(".preset"));
             let (defaults, all) = seen.entry(path).or_default();
             defaults.extend((!is_given).then(|| value.clone()));
@@ -125,7 +126,8 @@ fn effective_settings(plan: &Scenario) -> SettingsByPath {
     let mut sources = Sources::new();
     let id = sources.add("", scenario::resolved(plan));
     let mut settings = infrastructure_settings(&parse(&sources, id, &Diagnostics::new()));
-    // The resolved scenario omits the control-plane and node settings that depend on the strategy, so add them.
+    // `scenario::resolved` omits the control-plane and node settings whose defaults depend on the upgrade strategy, so
+    // read them from the scenario's spec.
     let plane = &plan.spec.control_plane;
     let mut set = |path: &str, value: String| drop(settings.insert(path.to_owned(), value));
     set("cluster.control_plane.managed", plane.managed.to_string());
@@ -149,7 +151,8 @@ fn flatten_into_settings(path: String, value: &Value, settings: &mut SettingsByP
     if let ValueKind::Table(table) = &value.kind
         && !table.names().any(|key| DISTRIBUTION_TOML_KEYS.contains(&key))
     {
-        // Skip a node pool's `strategy`, because it is not an infrastructure setting.
+        // Skip a node pool's `strategy` key, which is not an infrastructure setting. Under `app`, that key is a
+        // workload's name.
         for (key, value) in table.entries.iter().filter(|(key, _)| key.name != "strategy" || path == "app") {
             flatten_into_settings(format!("{path}.{}", key.name), value, settings);
         }

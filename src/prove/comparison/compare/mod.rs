@@ -54,14 +54,14 @@ pub struct Comparison {
     pub seeds: u64,
     /// Confidence level of the intervals.
     pub confidence: f64,
-    /// The name of the first row, if it meets the objectives on every seed, completes the upgrade, was hit by every
-    /// scheduled fault and is significantly better than every other row.
+    /// The name of the top-ranked variant, if it passes on every seed, completes the upgrade, was hit by every
+    /// scheduled fault and is significantly better than every other variant.
     pub winner: Option<String>,
-    /// Why no compared variant is the winner.
+    /// Why the top-ranked variant is not declared the winner. `None` if it is the winner.
     pub no_winner: Option<NoWinner>,
     /// The metric that ranks the second-best upgrade variant behind the best. `None` if all metrics are equal.
     pub lead: Option<Difference>,
-    /// The settings that the comparison varies. Empty if the variants were not built as a grid.
+    /// The settings that differ between the variants, with their values. Empty if the variants were listed one by one.
     pub factors: Vec<Factor>,
     /// The overrides that apply to all variants (`--set`).
     pub settings: Vec<String>,
@@ -81,11 +81,14 @@ pub struct Comparison {
     pub pairs: Vec<PairedComparison>,
     /// The variants that are not significantly worse than the top-ranked variant, in the order of the ranking.
     pub ties: Vec<Tie>,
-    /// The defaults that differ between variants, and the settings that a variant ignores.
+    /// The settings that differ between variants although the user did not vary them, such as strategy-specific
+    /// defaults.
     pub differences: Vec<SettingDifference>,
-    /// Sentences that name the infrastructure settings that all variants share in place of their own defaults.
+    /// Notes for the reader, one sentence each, on the infrastructure settings that were made equal for all variants
+    /// although their strategies have different defaults.
     pub shared_infrastructure: Vec<String>,
-    /// The unsimulated input and assumed values of the top-ranked variant.
+    /// What the top-ranked variant's result does not cover: manifest contents that could not be simulated, and values
+    /// that were assumed.
     #[serde(flatten)]
     pub caveats: Caveats,
     /// Problems that the cluster had before the upgrade.
@@ -102,8 +105,8 @@ pub struct Comparison {
 }
 
 impl Comparison {
-    /// Whether the ranking can be relied on: `undecided` if unsimulated input (or, in a strict scenario, an assumed
-    /// value) could change the ranking, and otherwise `holds`.
+    /// `holds` if the ranking can be relied on. `undecided` if it could change because some manifest contents were not
+    /// simulated or, with `--strict`, because a value was only assumed.
     pub fn verdict(&self) -> Verdict {
         self.caveats.caveat_adjusted_verdict(Verdict::Holds)
     }
@@ -121,8 +124,8 @@ pub struct PairedComparison {
     /// The p-value of the difference in the variants' failing seeds (exact McNemar test). It is Holm-corrected for all
     /// pairs of variants, because the same runs decide which variant comes first.
     pub p: f64,
-    /// Confidence interval of the two variants' median difference in time at risk of dropping requests, in seconds. Not
-    /// corrected for multiple comparisons.
+    /// The confidence interval of the median difference in time at risk of dropping requests (second variant minus
+    /// first), in seconds. Not corrected for multiple comparisons.
     pub exposed_s: Option<(f64, f64)>,
     /// Confidence interval of the median difference in duration, over the seeds on which both variants completed.
     pub seconds: Option<(f64, f64)>,
@@ -131,7 +134,8 @@ pub struct PairedComparison {
 /// The number of seeds that are simulated before their results are saved, so that an interrupted comparison can resume.
 const SEEDS_PER_SAVED_BATCH: usize = 64;
 
-/// Simulates every variant on the seeds from 1, except for the runs that the journal has, and ranks the variants.
+/// Simulates every variant on seeds 1 to `seeds`, and ranks the variants. Runs that [`ExecOptions::journal`] has stored
+/// are not repeated.
 ///
 /// # Errors
 /// If a run could not finish.

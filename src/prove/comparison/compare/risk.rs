@@ -14,7 +14,8 @@ use crate::sim::outcome::Verdict;
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct RiskOptions {
-    /// The options of each variant's fault search. Only one fault is injected, whatever `faults` says.
+    /// The options of the fault search that is run for each variant. Its `faults` field is ignored: one fault is
+    /// injected per run.
     pub proof: ProveOptions,
     /// The component failure rate from which the chances of harm are computed.
     pub failure_rate: FailureRate,
@@ -28,9 +29,10 @@ pub struct VariantRisk {
     pub flaw_total: Option<Chance>,
     /// The chance per upgrade that a fault causes unavoidable harm (a residual risk). `None` if none was found.
     pub residual_total: Option<Chance>,
-    /// Harm from one fault that the upgrade variant could avoid, worst first. Only `prove` adds causes and fixes.
+    /// Harm from one fault that a different upgrade plan could avoid, worst first. A comparison leaves out the causes
+    /// and fixes, which `rollproof prove` reports.
     pub flaws: Vec<Risk>,
-    /// Harm that no plan avoids, worst first.
+    /// Harm from one fault that no upgrade plan can avoid, worst first.
     pub residual_risks: Vec<Risk>,
 }
 

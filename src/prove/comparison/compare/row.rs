@@ -105,7 +105,8 @@ pub struct VariantResult {
     /// Whether the variant is on the Pareto front: no other variant is at least as good in both time at risk and
     /// duration, and better in one.
     pub front: bool,
-    /// Lines that explain the variant's first failing seed. If no seed fails, they name the longest upgrade phases.
+    /// Lines that explain why the variant failed on its first failing seed. If no seed failed, they name the upgrade
+    /// phases that took longest.
     pub mechanism: Vec<String>,
     /// The variant's scenario as TOML.
     #[serde(skip)]
@@ -244,7 +245,8 @@ impl VariantRuns<'_> {
 
     fn least_ready_workload(&self) -> Option<(String, f64)> {
         let apps = self.variant.plan.spec.apps.iter();
-        // A run's Ready counts are ordered by workload name, so sort the replicas likewise.
+        // Each run lists its lowest Ready pod counts in the order of the workloads' names. Put the replica counts in
+        // the same order.
         let replicas = apps.map(|app| (app.name.as_str(), app.replicas)).collect_map();
         let share = |(index, (name, replicas)): (usize, (&str, u32))| {
             let least = self.runs.iter().filter_map(|run| run.ready.get(index)).min()?;
