@@ -159,10 +159,10 @@ mod tests {
 
     #[test]
     fn proof_defaults_to_one_independent_fault_and_10000_seeds() {
-        let ask = ProveOptions::default();
-        let kinds: Vec<&str> = ask.kinds.iter().map(|kind| kind.entry.name).collect();
+        let options = ProveOptions::default();
+        let kinds: Vec<&str> = options.kinds.iter().map(|kind| kind.entry.name).collect();
         assert_eq!(kinds, resolved_fault_kind_names(&["independent"]));
-        assert_eq!((ask.faults, ask.seeds, ask.mistake()), (1, 10_000, None));
+        assert_eq!((options.faults, options.seeds, options.mistake()), (1, 10_000, None));
     }
 
     #[test]

@@ -177,8 +177,8 @@ pub static CATALOG: &[StaticCheck] = &[
 ];
 
 /// Runs all static checks and returns their findings, in the order of [`CATALOG`].
-pub fn all(plan: &Scenario) -> Vec<StaticFinding> {
-    let index = ScenarioIndex::new(plan);
+pub fn all(scenario: &Scenario) -> Vec<StaticFinding> {
+    let index = ScenarioIndex::new(scenario);
     let found = |rule: &StaticCheck| {
         let name = rule.name;
         (rule.check)(&index).into_iter().map(move |(message, help)| StaticFinding { rule: name, message, help })
@@ -187,7 +187,7 @@ pub fn all(plan: &Scenario) -> Vec<StaticFinding> {
 }
 
 fn workloads_with_clients<'p>(index: &ScenarioIndex<'p>) -> impl Iterator<Item = (AppId, &'p AppSpec)> {
-    index.plan.spec.apps.entries().filter(|(id, _)| index.has_clients(*id))
+    index.scenario.spec.apps.entries().filter(|(id, _)| index.has_clients(*id))
 }
 
 /// The message and the suggested fix for each problem that a static check finds.
@@ -210,8 +210,8 @@ fn check_workloads_with_clients(
 }
 
 fn check_no_clients(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    let plan = index.plan;
-    let served = plan.spec.apps.iter().find(|app| app.replicas > 0).filter(|_| plan.spec.groups.is_empty());
+    let scenario = index.scenario;
+    let served = scenario.spec.apps.iter().find(|app| app.replicas > 0).filter(|_| scenario.spec.groups.is_empty());
     let message = "the scenario defines no client traffic, so request loss is not tested".to_owned();
     let help = |name| format!("add an [app.{name}.traffic.users] table with the keys `from` and `rps`");
     Vec::from_iter(served.map(|app| (message, help(&app.name))))
@@ -220,7 +220,7 @@ fn check_no_clients(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
 /// Reports the new node requirements of the Kubernetes versions that the upgrade reaches. Skipped for a managed control
 /// plane, whose provider also supplies the node images.
 fn check_node_requirements(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    let plane = &index.plan.spec.control_plane;
+    let plane = &index.scenario.spec.control_plane;
     let crossed =
         host_requirements().filter(|need| !plane.from.at_least(1, need.minor) && plane.to.at_least(1, need.minor));
     let found = |need: &HostRequirement| {
@@ -295,10 +295,10 @@ fn check_pdbs(
     applies: fn(u32, u32) -> bool,
     problem: &str,
 ) -> MessagesWithFixes {
-    let spec = &index.plan.spec;
+    let spec = &index.scenario.spec;
     let found = |budget: &PdbSpec| {
         let is_evicted = |app: &&AppId| {
-            !spec.apps[**app].is_daemon() && !index.plan.layout.operators.deletes_pods_on_eviction(**app)
+            !spec.apps[**app].is_daemon() && !index.scenario.layout.operators.deletes_pods_on_eviction(**app)
         };
         let evicted = *budget.apps.iter().find(is_evicted)?;
         let pods = budget.apps.iter().map(|app| spec.apps[*app].replicas).sum();
@@ -309,7 +309,7 @@ fn check_pdbs(
 }
 
 fn check_pdb_allows_no_eviction(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    let objective = &index.plan.objective;
+    let objective = &index.scenario.objective;
     let must = objective.completion == Completion::MustComplete && objective.laws.contains(&laws::COMPLETION);
     let conflict = if must { ", but the objective requires the upgrade to complete" } else { "" };
     let problem = format!("blocks every eviction even when all pods are healthy{conflict}");
@@ -322,7 +322,7 @@ fn check_pdb_allows_all_evictions(index: &ScenarioIndex<'_>) -> MessagesWithFixe
 }
 
 fn check_drain_refuses_pods(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    let Some(drain) = kubectl_drain_settings(&index.plan.strategy.values) else { return Vec::new() };
+    let Some(drain) = kubectl_drain_settings(&index.scenario.strategy.values) else { return Vec::new() };
     let refused = |(id, app): (AppId, &AppSpec)| {
         let (why, cause) = if app.local_data && !drain.delete_emptydir_data {
             ("the pod has an emptyDir volume and --delete-emptydir-data is not set", Cause::EmptyDir)
@@ -334,14 +334,14 @@ fn check_drain_refuses_pods(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
         let message = format!("`kubectl drain` fails on every node that runs a pod of `{}`: {why}", app.name);
         Some(message_with_fix(index, id, cause, message))
     };
-    let evicted = index.plan.spec.apps.entries().filter(|(_, app)| !app.is_daemon() && app.replicas > 0);
+    let evicted = index.scenario.spec.apps.entries().filter(|(_, app)| !app.is_daemon() && app.replicas > 0);
     evicted.filter_map(refused).collect_vec()
 }
 
 fn check_bare_pods(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     // Without `--force`, the drain refuses bare pods, and the `drain-refuses-pods` check reports them instead.
-    let is_evicted = kubectl_drain_settings(&index.plan.strategy.values).is_none_or(|drain| drain.force);
-    let bare = index.plan.spec.apps.entries().filter(|(_, app)| app.keeper == PodController::Nobody && is_evicted);
+    let is_evicted = kubectl_drain_settings(&index.scenario.strategy.values).is_none_or(|drain| drain.force);
+    let bare = index.scenario.spec.apps.entries().filter(|(_, app)| app.keeper == PodController::Nobody && is_evicted);
     let message = |app: &AppSpec| {
         format!("the pods of `{}` have no controller, so they are not recreated after eviction", app.name)
     };
@@ -349,9 +349,9 @@ fn check_bare_pods(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
 }
 
 fn check_local_volume(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    let plan = index.plan;
-    let bound = plan.spec.apps.entries().filter(|(_, app)| app.volume.is_some_and(|volume| volume.on_node));
-    let (strategy, is_replaced) = (plan.strategy.name(), plan.strategy.entry.replaces_machines());
+    let scenario = index.scenario;
+    let bound = scenario.spec.apps.entries().filter(|(_, app)| app.volume.is_some_and(|volume| volume.on_node));
+    let (strategy, is_replaced) = (scenario.strategy.name(), scenario.strategy.entry.replaces_machines());
     let message = |app: &AppSpec| match (is_replaced, app.is_stateful() && app.replicas > 1) {
         (true, _) => Some(format!(
             "workload `{}` uses a local volume and strategy `{strategy}` replaces nodes, so the pod stays Pending \
@@ -408,7 +408,7 @@ fn check_replicated_apps(
         let message = format!("workload `{}` {problem}: {}{rest}", index.app(app).name, initial.to_lowercase());
         Some(message_with_fix(index, app, cause, message))
     };
-    index.plan.layout.operators.applications.iter().filter_map(found).collect_vec()
+    index.scenario.layout.operators.applications.iter().filter_map(found).collect_vec()
 }
 
 fn check_operator_pdbs(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
@@ -422,7 +422,7 @@ fn check_app_quorums(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
 fn check_eviction_webhooks(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     let found = |(id, webhook): (WebhookId, &WebhookSpec)| {
         let name = &webhook.name;
-        match index.plan.layout.operators.eviction_hooks.iter().find(|hook| hook.webhook == id) {
+        match index.scenario.layout.operators.eviction_hooks.iter().find(|hook| hook.webhook == id) {
             Some(hook) => (hook.response == EvictionHookResponse::Deny).then(|| {
                 let message = format!("webhook `{name}` denies evictions with an error that some tools do not retry");
                 message_with_fix(index, webhook.app, Cause::EvictionDenied, message)
@@ -435,11 +435,11 @@ fn check_eviction_webhooks(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
             }),
         }
     };
-    index.plan.spec.webhooks.entries().filter_map(found).collect_vec()
+    index.scenario.spec.webhooks.entries().filter_map(found).collect_vec()
 }
 
 fn check_drain_capacity(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    let spec = &index.plan.spec;
+    let spec = &index.scenario.spec;
     let tight = |(id, pool): (crate::world::ids::PoolId, &crate::world::spec::PoolSpec)| {
         if !pool.runs_apps || !pool.upgrade || pool.count < 2 {
             return None;
@@ -471,8 +471,8 @@ fn check_drain_capacity(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
 }
 
 fn check_etcd_failure_tolerance(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    let voters = index.plan.spec.control_plane.replicas;
-    if index.plan.spec.control_plane.managed || voters == 0 || (voters - 1) / 2 >= 2 {
+    let voters = index.scenario.spec.control_plane.replicas;
+    if index.scenario.spec.control_plane.managed || voters == 0 || (voters - 1) / 2 >= 2 {
         return Vec::new();
     }
     let message = match voters {
@@ -487,7 +487,7 @@ fn check_etcd_failure_tolerance(index: &ScenarioIndex<'_>) -> MessagesWithFixes 
 }
 
 fn check_tcp_health_check(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    let plane = &index.plan.spec.control_plane;
+    let plane = &index.scenario.spec.control_plane;
     if plane.load_balancer.check != HealthCheck::Tcp || plane.api_server.shutdown_delay.is_zero() {
         return Vec::new();
     }

@@ -49,8 +49,7 @@ fn events_before_violation(finished: &FinishedRun, reason: &Reason) -> Vec<Causa
     let Some(trace) = finished.trace.as_ref().filter(|_| reason.law == laws::NO_EXPOSURE) else {
         return chain_to_first_violation(finished, reason);
     };
-    // Explain the longest period at risk of dropping requests rather than the first, which often lasts under a
-    // millisecond.
+    // Explain the longest period at risk of dropping requests. The first one often lasts under a millisecond.
     let mut steps = match longest_request_risk_period(trace) {
         Some((_, period)) => causal_chain(trace, period.start_event_index),
         None => chain_to_first_violation(finished, reason),
@@ -61,7 +60,6 @@ fn events_before_violation(finished: &FinishedRun, reason: &Reason) -> Vec<Causa
     steps
 }
 
-/// The part of the causal chain that leads up to the first violation.
 pub(super) fn chain_to_first_violation(finished: &FinishedRun, reason: &Reason) -> Vec<CausalStep> {
     let Some(trace) = &finished.trace else { return Vec::new() };
     let after = |record: &&Record| record.at.secs_f64() + 1e-9 >= reason.at_s;
@@ -86,22 +84,16 @@ fn event_shows_violation(reason: &Reason, cause: Option<LossCause>, fact: &Fact)
 
 /// The causal chain that ends with trace record `last_record_index`, shortened to its root cause and its final events.
 fn causal_chain(trace: &Trace, last_record_index: usize) -> Vec<CausalStep> {
-    let places = tell::causal_chain_indices(trace, last_record_index);
-    let cut = places.len().saturating_sub(MAX_CAUSAL_CHAIN_EVENTS);
+    let record_indices = tell::causal_chain_indices(trace, last_record_index);
+    let cut = record_indices.len().saturating_sub(MAX_CAUSAL_CHAIN_EVENTS);
     let mut steps = Vec::new();
-    for (index, place) in places.iter().enumerate() {
-        if (1..=cut).contains(&index) {
-            if index == 1 {
-                steps.push(CausalStep {
-                    depth: 1,
-                    text: format!("... {cut} intermediate events omitted"),
-                    reference: None,
-                });
-            }
-            continue;
+    for (position, index) in record_indices.iter().enumerate() {
+        if position == 0 || position > cut {
+            steps.push(causal_chain_step(trace, *index, steps.len().min(MAX_CAUSAL_CHAIN_INDENT)));
+        } else if position == 1 {
+            let text = format!("... {cut} intermediate events omitted");
+            steps.push(CausalStep { depth: 1, text, reference: None });
         }
-        let depth = steps.len().min(MAX_CAUSAL_CHAIN_INDENT);
-        steps.push(causal_chain_step(trace, *place, depth));
     }
     steps
 }
@@ -127,17 +119,17 @@ fn explain_longest_period_at_risk(trace: &Trace, found: PropagationOutage) -> Ve
             .map(|step| CausalStep { depth: step.depth + 1, ..step }),
     );
     let ends = [outage_period.end_event_index, risk_period.last_api_timeout(trace), risk_period.end_event_index];
-    steps.extend(ends.into_iter().flatten().collect_set().into_iter().map(|place| causal_chain_step(trace, place, 1)));
+    steps.extend(ends.into_iter().flatten().collect_set().into_iter().map(|index| causal_chain_step(trace, index, 1)));
     steps
 }
 
 /// The chain of events behind each etcd member that is down, followed by the loss of quorum.
 fn explain_quorum_loss(trace: &Trace, last_record_index: usize) -> Vec<CausalStep> {
     let mut down = BTreeMap::new();
-    for (place, record) in trace.records[..=last_record_index].iter().enumerate() {
+    for (record_index, record) in trace.records[..=last_record_index].iter().enumerate() {
         match record.fact {
             Fact::MemberStopped { member } => {
-                down.insert(member, place);
+                down.insert(member, record_index);
             }
             Fact::MemberStarted { member } => {
                 down.remove(&member);
@@ -149,9 +141,9 @@ fn explain_quorum_loss(trace: &Trace, last_record_index: usize) -> Vec<CausalSte
     stops.dyn_sort();
     let mut steps = Vec::new();
     for stop in stops {
-        let places = tell::causal_chain_indices(trace, stop);
-        let telling = |place: &&usize| {
-            let fact = trace.records[**place].fact;
+        let record_indices = tell::causal_chain_indices(trace, stop);
+        let is_relevant = |record_index: &&usize| {
+            let fact = trace.records[**record_index].fact;
             matches!(
                 fact,
                 Fact::StepBegan { .. }
@@ -161,8 +153,8 @@ fn explain_quorum_loss(trace: &Trace, last_record_index: usize) -> Vec<CausalSte
                     | Fact::MemberStopped { .. }
             )
         };
-        for (depth, place) in places.iter().filter(telling).enumerate() {
-            steps.push(causal_chain_step(trace, *place, depth.min(MAX_CAUSAL_CHAIN_INDENT)));
+        for (depth, record_index) in record_indices.iter().filter(is_relevant).enumerate() {
+            steps.push(causal_chain_step(trace, *record_index, depth.min(MAX_CAUSAL_CHAIN_INDENT)));
         }
     }
     let depth = steps.last().map_or(0, |step: &CausalStep| (step.depth + 1).min(MAX_CAUSAL_CHAIN_INDENT));
@@ -173,14 +165,13 @@ fn explain_quorum_loss(trace: &Trace, last_record_index: usize) -> Vec<CausalSte
 /// Explains what blocked an upgrade that did not complete.
 fn explain_blocked_upgrade(finished: &FinishedRun) -> Vec<CausalStep> {
     let Some(trace) = &finished.trace else { return Vec::new() };
-    let is_step = |place: &usize| matches!(trace.records[*place].fact, Fact::StepBegan { .. });
+    let is_step = |record_index: &usize| matches!(trace.records[*record_index].fact, Fact::StepBegan { .. });
     let refused = last_refused_eviction(trace);
-    // Several nodes may be draining at once. Prefer the upgrade phase that led to the refused eviction over the latest
-    // phase.
-    let own = refused.and_then(|place| tell::causal_chain_indices(trace, place).into_iter().find(is_step));
+    // Several nodes may be draining at once, so prefer the upgrade phase that led to the refused eviction.
+    let own = refused.and_then(|index| tell::causal_chain_indices(trace, index).into_iter().find(is_step));
     let began = own.or_else(|| (0..trace.records.len()).rfind(is_step));
-    let mut steps = began.into_iter().map(|place| causal_chain_step(trace, place, 0)).collect_vec();
-    steps.extend(refused.map(|place| causal_chain_step(trace, place, 1)));
+    let mut steps = began.into_iter().map(|index| causal_chain_step(trace, index, 0)).collect_vec();
+    steps.extend(refused.map(|index| causal_chain_step(trace, index, 1)));
     if let Some(blocker) = &finished.outcome.upgrade.blocker {
         let text = format!("the upgrade is blocked: {blocker}");
         steps.push(CausalStep { depth: steps.len().min(MAX_CAUSAL_CHAIN_INDENT), text, reference: None });

@@ -5,7 +5,7 @@ use crate::base::Name;
 /// The seed of the runs in which faults are enumerated.
 pub const ENUMERATED_SEED: u64 = 1;
 
-/// Which fault injections are simulated, and for how long.
+/// Whether a search simulates every possible fault injection in full, or takes shortcuts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InjectionCoverage {
     /// Skip most fault injections that are equivalent to others, and stop each run once the cluster has recovered. A

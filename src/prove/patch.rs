@@ -213,8 +213,7 @@ impl Patch {
         self.draft.files.iter().map(command).collect_vec()
     }
 
-    /// The paths of the manifest files that were imported. Empty if the objects came from a live cluster or a dump of
-    /// one.
+    /// The paths of the imported manifest files. Empty if the objects came from a live cluster or a dump of one.
     pub fn sources(&self) -> &[String] {
         &self.draft.source_files
     }
@@ -228,8 +227,8 @@ impl Patch {
     }
 
     /// Simulates `patched`, the scenario of [`Patch::import`], on seeds 1 to `seeds`, without and with the manual
-    /// changes. Once [`ExecOptions::over`] is true, it simulates no further seeds but the first, and each [`PatchTrial`] counts
-    /// those that ran.
+    /// changes. Once [`ExecOptions::over`] is true, it simulates no further seeds but the first, and each
+    /// [`PatchTrial`] counts those that ran.
     ///
     /// # Errors
     /// If a run is stopped or cannot finish.
@@ -237,9 +236,9 @@ impl Patch {
         &self,
         patched: &Scenario,
         seeds: u64,
-        work: &mut ExecOptions<'_>,
+        exec: &mut ExecOptions<'_>,
     ) -> Result<PatchVerdicts, SearchFailure> {
-        let runner = BatchRunner::new(work)?;
+        let runner = BatchRunner::new(exec)?;
         let patch_only = PatchTrial::run_seeds(patched, seeds, &runner)?;
         let sets = self.manual.iter().map(|change| format!("{}={}", change.path, change.value)).collect_vec();
         let complete =
@@ -302,9 +301,9 @@ impl PatchTrial {
 
     /// Simulates the scenario on seeds 1 to `seeds`. If the cluster never becomes healthy, for example because the new
     /// replicas do not fit, all seeds count as failing.
-    fn run_seeds(plan: &Scenario, seeds: u64, runner: &BatchRunner<'_, '_>) -> Result<PatchTrial, SearchFailure> {
+    fn run_seeds(scenario: &Scenario, seeds: u64, runner: &BatchRunner<'_, '_>) -> Result<PatchTrial, SearchFailure> {
         let seeds = seeds.max(1);
-        match PatchTrial::simulate_patched_scenario(plan, seeds, runner) {
+        match PatchTrial::simulate_patched_scenario(scenario, seeds, runner) {
             Err(SearchFailure::Broken { never_healthy: true, why, seed, .. }) => Ok(PatchTrial {
                 verdict: Verdict::Refuted,
                 seed,
@@ -319,19 +318,19 @@ impl PatchTrial {
     }
 
     fn simulate_patched_scenario(
-        plan: &Scenario,
+        scenario: &Scenario,
         seeds: u64,
         runner: &BatchRunner<'_, '_>,
     ) -> Result<PatchTrial, SearchFailure> {
         let (stop, over) = (runner.stop_flag(), runner.timeout_callback());
         runner.report_progress("testing the patched manifests", 0, seeds);
 
-        let review = catch_enumerated_run_failure(|| AssumptionReview::new(plan, ENUMERATED_SEED, Some(stop)))?;
-        let basis = review.scenario_to_simulate(plan);
+        let review = catch_enumerated_run_failure(|| AssumptionReview::new(scenario, ENUMERATED_SEED, Some(stop)))?;
+        let baseline = review.scenario_to_simulate(scenario);
         let sample = |seed: &u64| match stop.load(Ordering::Relaxed) {
             true => Err(SearchFailure::Stopped),
             false if *seed != ENUMERATED_SEED && over() => Ok(None),
-            false => run_seed_with_detail(&basis, *seed, OutcomeDetailLevel::Totals, stop)
+            false => run_seed_with_detail(&baseline, *seed, OutcomeDetailLevel::Totals, stop)
                 .map(|outcome| Some(SeedResult::from_run(*seed, outcome))),
         };
         let all = (1..=seeds).collect_vec();
@@ -339,7 +338,7 @@ impl PatchTrial {
             runner.map_parallel(&all, sample).into_iter().filter_map(Result::transpose).collect::<Result<_, _>>()?;
         let reviewed = |seed| {
             let progress = runner.work_for_nested_search().progress;
-            let run = || review::run_with_progress(plan, seed, RunOptions::cancellable(stop), progress);
+            let run = || review::run_with_progress(scenario, seed, RunOptions::cancellable(stop), progress);
             catch_run_failure(seed, Vec::new, run).map(|it| it.outcome)
         };
         let mut failing = samples.iter().filter(|it| it.verdict != Verdict::Holds).collect_vec();

@@ -34,15 +34,14 @@ impl TargetedFault {
             let of = &spec.pools[pool];
             !of.runs_apps && !of.upgrade && spec.groups.iter().any(|group| group.place == ClientPlacement::Pool(pool))
         };
-        let is_instrument = |aimed: &TargetedFault| match aimed.target {
+        let is_instrument = |fault: &TargetedFault| match fault.target {
             FaultTarget::Machine { pool, .. } | FaultTarget::Group(Some(pool)) => measures(pool),
             _ => false,
         };
-        TargetedFault::all(kinds, spec).into_iter().filter(|aimed| !is_instrument(aimed)).collect_vec()
+        TargetedFault::all(kinds, spec).into_iter().filter(|fault| !is_instrument(fault)).collect_vec()
     }
 
-    /// The targets equivalent to `target` for this kind: any worker, any pod of the same workload, or any control-plane
-    /// node.
+    /// The targets like `target` for this fault kind: all workers, the workload's pods, or all control-plane nodes.
     pub(in crate::prove) fn equivalent_targets(
         kind: &'static FaultEntry,
         target: FaultTarget,
@@ -54,7 +53,7 @@ impl TargetedFault {
             (FaultTarget::Pod { app, .. }, FaultTarget::Pod { app: other, .. }) => app == other,
             _ => target == other,
         };
-        let all = TargetedFault::excluding_client_nodes(&[kind], spec).iter().map(|aimed| aimed.target).collect_vec();
+        let all = TargetedFault::excluding_client_nodes(&[kind], spec).iter().map(|fault| fault.target).collect_vec();
         let alike = all.into_iter().filter(|other| same(*other)).collect_vec();
         if alike.is_empty() { vec![target] } else { alike }
     }

@@ -1,12 +1,10 @@
 //! Progress labels of the stages of a search over seeds and faults, for [`Work::progress`](super::Work::progress).
 
-/// The progress label while single faults are injected at each candidate moment of the upgrade.
 pub(super) const SINGLE_FAULT_PROGRESS_LABEL: &str = "injecting single faults";
 
 /// The progress label while a sample of the single faults is injected, before a large cluster's full search.
 pub(super) const FAULT_SAMPLE_PROGRESS_LABEL: &str = "injecting a sample of single faults";
 
-/// The progress label while pairs of faults are injected.
 pub(super) const FAULT_PAIR_PROGRESS_LABEL: &str = "injecting fault pairs";
 
 /// The stage that measures vulnerable windows: the periods of the upgrade in which a fault causes a violation.

@@ -135,10 +135,9 @@ impl RareEvent {
 pub struct LevelFigures {
     /// A label for this group of runs, such as `2 faults` or `ready pods: 1`.
     pub what: String,
-    /// The number of runs for this splitting level or number of faults, over all repetitions of the estimate.
+    /// The runs with this number of faults or at this splitting threshold, over all repetitions of the estimate.
     pub runs: u64,
-    /// The number of runs that reached this splitting level or, for a number of faults, in which the rare event
-    /// occurred.
+    /// The number of runs that reached this splitting threshold or, for a number of faults, the rare event itself.
     pub reached: u64,
 }
 
@@ -179,7 +178,7 @@ pub struct RareProbability {
 pub enum Estimator {
     /// Each number of faults was sampled separately. [`RareProbability::levels`] has one entry for each number.
     ByFaultCount,
-    /// Multilevel splitting, which clones runs that near the event. [`RareProbability::levels`] has one entry per level.
+    /// Multilevel splitting, which clones runs close to the event. [`RareProbability::levels`] has an entry per level.
     Splitting,
 }
 
@@ -196,7 +195,7 @@ pub struct RareEstimate {
 
 /// Adapts a scenario and a rare event to the multilevel splitting algorithm.
 struct MultilevelSplittingModel<'a> {
-    plan: &'a Scenario,
+    scenario: &'a Scenario,
     distance_metric: RareEvent,
     /// For each level of multilevel splitting, the distance from the rare event, such as the number of Ready pods.
     /// Descends to 0.
@@ -213,7 +212,7 @@ impl RareProcess for MultilevelSplittingModel<'_> {
     }
 
     fn begin(&self, luck: u64) -> Result<Simulation, SearchFailure> {
-        catch_run_failure(luck, Vec::new, || Simulation::new(self.plan, luck, false))
+        catch_run_failure(luck, Vec::new, || Simulation::new(self.scenario, luck, false))
     }
 
     fn reach(&self, state: &mut Simulation, level: usize, luck: u64) -> Result<bool, SearchFailure> {
@@ -225,15 +224,15 @@ impl RareProcess for MultilevelSplittingModel<'_> {
         }
         let (near, seed) = (self.level_thresholds[level - 1], state.seed());
         let reached = catch_run_failure(seed, Vec::new, || {
-            state.reach(self.plan, |run| self.distance_metric.smallest_reached_in_run(run) <= near)
+            state.reach(self.scenario, |run| self.distance_metric.smallest_reached_in_run(run) <= near)
         })?;
-        reached.ok_or(SearchFailure::Limit { events: self.plan.limits.events, seed })
+        reached.ok_or(SearchFailure::Limit { events: self.scenario.limits.events, seed })
     }
 }
 
 /// Whether the scenario has a rate-based fault (`every`), which a rare-event estimate needs.
-pub fn has_rates(plan: &Scenario) -> bool {
-    plan.faults.iter().any(|fault| matches!(fault.trigger, Trigger::Every(_)))
+pub fn has_rates(scenario: &Scenario) -> bool {
+    scenario.faults.iter().any(|fault| matches!(fault.trigger, Trigger::Every(_)))
 }
 
 /// Estimates the probability of a rare event during the upgrade, such as loss of etcd quorum.
@@ -241,11 +240,11 @@ pub fn has_rates(plan: &Scenario) -> bool {
 /// # Errors
 /// Fails if a run cannot be completed.
 pub fn rare(
-    plan: &Scenario,
-    ask: &RareEventOptions,
-    work: &mut ExecOptions<'_>,
+    scenario: &Scenario,
+    options: &RareEventOptions,
+    exec: &mut ExecOptions<'_>,
 ) -> Result<RareProbability, SearchFailure> {
-    estimate(plan, ask, work).map(|estimate| estimate.found)
+    estimate(scenario, options, exec).map(|estimate| estimate.found)
 }
 
 /// Estimates the probability of a rare event during the upgrade like [`rare`], and also returns the method used.
@@ -253,17 +252,17 @@ pub fn rare(
 /// # Errors
 /// Fails if a run cannot be completed.
 pub fn estimate(
-    plan: &Scenario,
-    ask: &RareEventOptions,
-    work: &mut ExecOptions<'_>,
+    scenario: &Scenario,
+    options: &RareEventOptions,
+    exec: &mut ExecOptions<'_>,
 ) -> Result<RareEstimate, SearchFailure> {
-    let runner = BatchRunner::new(work)?;
-    let rates = FaultRates::for_scenario(plan, &runner)?;
+    let runner = BatchRunner::new(exec)?;
+    let rates = FaultRates::for_scenario(scenario, &runner)?;
     let (estimator, figures) = match rates.expected_faults() <= MAX_MEAN_FAULTS_FOR_COUNT_SAMPLING {
-        true => (Estimator::ByFaultCount, estimate_by_fault_count(&rates, ask, &runner)?),
-        false => (Estimator::Splitting, estimate_by_splitting(plan, ask, &runner)?),
+        true => (Estimator::ByFaultCount, estimate_by_fault_count(&rates, options, &runner)?),
+        false => (Estimator::Splitting, estimate_by_splitting(scenario, options, &runner)?),
     };
-    Ok(RareEstimate { found: build_rare_event_result(plan, ask, figures), estimator })
+    Ok(RareEstimate { found: build_rare_event_result(scenario, options, figures), estimator })
 }
 
 /// A rare event's estimated probability, from sampling each number of faults or from multilevel splitting.
@@ -275,7 +274,7 @@ struct RareEventProbability {
 
 /// The faults of a scenario that recur at random (`every`), with their expected counts during the upgrade.
 struct FaultRates<'a> {
-    plan: &'a Scenario,
+    scenario: &'a Scenario,
     period: Span,
     /// The expected number of injections of each of the scenario's faults during one run. 0 for a fault that does not
     /// recur at random.
@@ -283,20 +282,20 @@ struct FaultRates<'a> {
 }
 
 impl<'a> FaultRates<'a> {
-    fn for_scenario(plan: &'a Scenario, runner: &BatchRunner<'_, '_>) -> Result<FaultRates<'a>, SearchFailure> {
-        let mut quiet = plan.clone();
+    fn for_scenario(scenario: &'a Scenario, runner: &BatchRunner<'_, '_>) -> Result<FaultRates<'a>, SearchFailure> {
+        let mut quiet = scenario.clone();
         quiet.faults.retain(|fault| !matches!(fault.trigger, Trigger::Every(_)));
         let length = Span::nanos(to_nanos(run_seed(&quiet, 1, false, runner.stop_flag())?.outcome.sim_seconds));
         // Sample faults over a longer period than the fault-free run: other seeds take an estimated 10% longer, and a
         // fault can delay the upgrade. Any period gives an unbiased result, because faults after it still arrive at
         // random.
-        let delay = plan.faults.iter().filter_map(|fault| fault.lasting).max().unwrap_or_default();
-        let period = (length * 11 / 10 + delay).min(plan.spec.horizon);
-        let arrivals = plan.faults.iter().map(|fault| match fault.trigger {
+        let delay = scenario.faults.iter().filter_map(|fault| fault.lasting).max().unwrap_or_default();
+        let period = (length * 11 / 10 + delay).min(scenario.spec.horizon);
+        let arrivals = scenario.faults.iter().map(|fault| match fault.trigger {
             Trigger::Every(mean) => period.as_secs_f64() / mean.as_secs_f64(),
             Trigger::At(_) | Trigger::Phase { .. } => 0.0,
         });
-        Ok(FaultRates { plan, period, expected_arrivals: arrivals.collect_vec() })
+        Ok(FaultRates { scenario, period, expected_arrivals: arrivals.collect_vec() })
     }
 
     fn expected_faults(&self) -> f64 {
@@ -317,36 +316,35 @@ impl<'a> FaultRates<'a> {
         let mut times = (0..faults).filter_map(arrival).collect_vec();
         times.dyn_sort();
         let reached = catch_run_failure(seed, Vec::new, || {
-            let mut run = Simulation::new(self.plan, seed, false)?;
+            let mut run = Simulation::new(self.scenario, seed, false)?;
             run.set_fixed_injection_times(FixedInjectionTimes { until: Time::ZERO + self.period, times });
-            run.reach(self.plan, |run| distance.smallest_reached_in_run(run) == 0)
+            run.reach(self.scenario, |run| distance.smallest_reached_in_run(run) == 0)
         })?;
-        reached.ok_or(SearchFailure::Limit { events: self.plan.limits.events, seed })
+        reached.ok_or(SearchFailure::Limit { events: self.scenario.limits.events, seed })
     }
 }
 
 fn estimate_by_fault_count(
     rates: &FaultRates<'_>,
-    request: &RareEventOptions,
+    options: &RareEventOptions,
     runner: &BatchRunner<'_, '_>,
 ) -> Result<RareEventProbability, SearchFailure> {
     let mut figures =
         RareEventProbability { probability: 0.0, interval: Interval { low: 0.0, high: 0.0 }, levels: Vec::new() };
     let weight = |faults| poisson_pmf(rates.expected_faults(), faults);
-    let (most, stop, mut risk) =
-        (request.effort.saturating_mul(request.replicates), runner.stop_flag(), 1.0 - request.confidence);
+    let (most, stop, mut error_probability) =
+        (options.effort.saturating_mul(options.replicates), runner.stop_flag(), 1.0 - options.confidence);
     for faults in 0..=MAX_SAMPLED_FAULT_COUNT {
-        // Spend fewer runs on a number of faults that is so unlikely that it can add little to the estimated
-        // probability.
+        // Spend fewer runs on a number of faults that is too unlikely to add much to the estimated probability.
         let share = if faults == 0 { 0.0 } else { (weight(faults) / figures.interval.high).min(1.0) };
-        let runs = ((most as f64 * share) as u64).max(request.effort);
+        let runs = ((most as f64 * share) as u64).max(options.effort);
         let mut reached = 0;
         for from in (0..runs).step_by(RUNS_PER_BATCH as usize) {
             runner.report_progress(&progress::sampling_stage_name(faults), from, runs);
             let seeds = (from + 1..=runs.min(from + RUNS_PER_BATCH)).collect_vec();
             let one = |seed: &u64| match stop.load(Ordering::Relaxed) {
                 true => Err(SearchFailure::Stopped),
-                false => rates.rare_event_occurs(request.distance, faults, *seed),
+                false => rates.rare_event_occurs(options.distance, faults, *seed),
             };
             for occurs in runner.map_parallel(&seeds, one) {
                 reached += u64::from(occurs?);
@@ -358,8 +356,8 @@ fn estimate_by_fault_count(
         if faults > 0 || reached > 0 {
             // Give each number of faults half the error probability of the previous one. The sum then stays within the
             // requested level, so that all confidence intervals hold together.
-            risk /= 2.0;
-            let share = clopper_pearson(reached, runs, 1.0 - risk);
+            error_probability /= 2.0;
+            let share = clopper_pearson(reached, runs, 1.0 - error_probability);
             figures.probability += weight(faults) * reached as f64 / runs as f64;
             figures.interval.low += weight(faults) * share.low;
             figures.interval.high += weight(faults) * share.high;
@@ -374,28 +372,28 @@ fn estimate_by_fault_count(
 }
 
 fn estimate_by_splitting(
-    plan: &Scenario,
-    request: &RareEventOptions,
+    scenario: &Scenario,
+    options: &RareEventOptions,
     runner: &BatchRunner<'_, '_>,
 ) -> Result<RareEventProbability, SearchFailure> {
-    let levels = splitting_level_distances(request.distance.for_healthy_cluster(plan));
-    let course = MultilevelSplittingModel {
-        plan,
-        distance_metric: request.distance,
+    let levels = splitting_level_distances(options.distance.for_healthy_cluster(scenario));
+    let model = MultilevelSplittingModel {
+        scenario,
+        distance_metric: options.distance,
         level_thresholds: levels,
         stop: runner.stop_flag(),
     };
-    let seeds = (1..=request.replicates).collect_vec();
+    let seeds = (1..=options.replicates).collect_vec();
     let mut replicates: Vec<Replicate> = Vec::new();
     for batch in seeds.chunks(runner.thread_count().max(1) * 2) {
-        runner.report_progress("running replicates", replicates.len() as u64, request.replicates);
-        for one in runner.map_parallel(batch, |seed| splitting::replicate(&course, request.effort, *seed)) {
+        runner.report_progress("running replicates", replicates.len() as u64, options.replicates);
+        for one in runner.map_parallel(batch, |seed| splitting::replicate(&model, options.effort, *seed)) {
             replicates.push(one?);
         }
     }
-    let estimate = splitting::estimate(&replicates, course.level_thresholds.len(), request.confidence);
+    let estimate = splitting::estimate(&replicates, model.level_thresholds.len(), options.confidence);
     let figures = |(near, passed): (&u32, &LevelCounts)| LevelFigures {
-        what: match (request.distance, near) {
+        what: match (options.distance, near) {
             (RareEvent::EtcdQuorum, 0) => "etcd quorum lost".to_owned(),
             (RareEvent::EtcdQuorum, near) => format!("failure tolerance {}", near - 1),
             (RareEvent::ReadyPods(_), near) => format!("ready pods: {near}"),
@@ -403,7 +401,7 @@ fn estimate_by_splitting(
         runs: passed.runs,
         reached: passed.reached,
     };
-    let levels = course.level_thresholds.iter().zip(&estimate.levels).map(figures).collect_vec();
+    let levels = model.level_thresholds.iter().zip(&estimate.levels).map(figures).collect_vec();
     Ok(RareEventProbability { probability: estimate.mean, interval: estimate.interval, levels })
 }
 
@@ -415,26 +413,26 @@ fn splitting_level_distances(healthy_distance: u32) -> Vec<u32> {
 }
 
 fn build_rare_event_result(
-    plan: &Scenario,
-    request: &RareEventOptions,
+    scenario: &Scenario,
+    options: &RareEventOptions,
     estimated: RareEventProbability,
 ) -> RareProbability {
     let RareEventProbability { probability, interval: Interval { low, high }, levels } = estimated;
     RareProbability {
         schema: 1,
-        scenario: ScenarioId { name: plan.name.clone(), hash: plan.hash.clone() },
+        scenario: ScenarioId { name: scenario.name.clone(), hash: scenario.hash.clone() },
         model_version: MODEL_VERSION,
-        of: match request.distance {
+        of: match options.distance {
             RareEvent::EtcdQuorum => "etcd loses quorum".to_owned(),
-            RareEvent::ReadyPods(app) => format!("workload {} has no Ready pod", plan.spec.apps[app].name),
+            RareEvent::ReadyPods(app) => format!("workload {} has no Ready pod", scenario.spec.apps[app].name),
         },
         probability,
         interval: [low, high],
-        confidence: request.confidence,
-        replicates: request.replicates,
+        confidence: options.confidence,
+        replicates: options.replicates,
         levels,
-        bound: request.bound,
-        verdict: match request.bound {
+        bound: options.bound,
+        verdict: match options.bound {
             Some(bound) if low > bound => Verdict::Refuted,
             Some(bound) if high > bound => Verdict::Undecided,
             // The rare event occurred in no run, so there is only an upper limit on its probability and no estimate.

@@ -73,25 +73,25 @@ pub(super) struct ActorRunners {
 
 impl ActorRunners {
     pub(super) fn new(scenario: &Scenario, world: &mut World) -> ActorRunners {
-        let mut drivers = ActorRunners {
+        let mut actors = ActorRunners {
             must_reach_target_version: end_state::must_upgrade_to_target_version(scenario),
             zone_rebalancer: Some(scenario.rebalancing.clone()),
             ..ActorRunners::default()
         };
-        drivers.add_actor(scenario.build_upgrade_tool(), None, world);
-        drivers.runners[0].initial_state = Some(scenario.build_upgrade_tool().into());
+        actors.add_actor(scenario.build_upgrade_tool(), None, world);
+        actors.runners[0].initial_state = Some(scenario.build_upgrade_tool().into());
         for (app, asked) in scenario.spec.apps.entries() {
             if let Some(at) = asked.restart_at {
-                drivers.add_actor(Box::new(RolloutRestart::new(app, Time::ZERO + at)), None, world);
+                actors.add_actor(Box::new(RolloutRestart::new(app, Time::ZERO + at)), None, world);
             }
         }
         for rollout in &scenario.rollouts {
-            drivers.add_actor(rollout.actor(), None, world);
+            actors.add_actor(rollout.actor(), None, world);
         }
         for beside in &scenario.beside {
-            drivers.add_actor(beside.actor(), Some(beside.entry.entry.name), world);
+            actors.add_actor(beside.actor(), Some(beside.entry.entry.name), world);
         }
-        drivers
+        actors
     }
 
     fn add_actor(&mut self, actor: Box<dyn Actor>, background_name: Option<&'static str>, world: &mut World) {
@@ -138,23 +138,23 @@ impl ActorRunners {
 
     /// Whether the upgrade tool or a rollout has a timer set or a command awaiting a response.
     pub(super) fn tool_or_rollout_has_wakeup(&self) -> bool {
-        let mut plan = self.runners.iter().filter(|driver| driver.background_name.is_none());
-        plan.any(|driver| driver.wakeup_at.is_some() || driver.pending_commands > 0)
+        let mut tools = self.runners.iter().filter(|runner| runner.background_name.is_none());
+        tools.any(|runner| runner.wakeup_at.is_some() || runner.pending_commands > 0)
     }
 
     /// Whether a background controller, such as an autoscaler, has a timer set or a command awaiting a response. Its
     /// work may unblock the upgrade.
     pub(super) fn has_background_work_pending(&self) -> bool {
-        let mut beside = self.runners.iter().filter(|driver| driver.background_name.is_some());
-        beside.any(|driver| driver.wakeup_at.is_some() || driver.pending_commands > 0)
+        let mut beside = self.runners.iter().filter(|runner| runner.background_name.is_some());
+        beside.any(|runner| runner.wakeup_at.is_some() || runner.pending_commands > 0)
     }
 
     /// The log messages of the upgrade tool, rollouts and background controllers, in time order. Those of background
     /// controllers are prefixed with the controller's name.
     pub(super) fn log_messages(&self) -> Vec<(Time, String)> {
-        let told = |driver: &ActorRunner| {
-            let by = driver.background_name.map_or(String::new(), |name| format!("{name}: "));
-            driver.log_messages.iter().map(|(at, text)| (*at, format!("{by}{text}"))).collect_vec()
+        let told = |runner: &ActorRunner| {
+            let by = runner.background_name.map_or(String::new(), |name| format!("{name}: "));
+            runner.log_messages.iter().map(|(at, text)| (*at, format!("{by}{text}"))).collect_vec()
         };
         let mut all = self.runners.iter().flat_map(told).collect_vec();
         all.dyn_sort_by_key(|(at, _)| *at);
@@ -162,14 +162,14 @@ impl ActorRunners {
     }
 
     pub(super) fn describe_upgrade_blocker(&self, world: &World) -> String {
-        let Some(driver) = self.runners.first() else { return String::new() };
-        if driver.is_crashed {
+        let Some(runner) = self.runners.first() else { return String::new() };
+        if runner.is_crashed {
             return "the upgrade tool crashed and has not been restarted".to_owned();
         }
         let mut given = BTreeSet::new();
         let webhooks = world.api().refusing().map(|refusing| describe_webhook_rejection(refusing, world));
         let reasons = webhooks
-            .chain(driver.wait_reasons.iter().flat_map(WaitReason::each).map(|why| describe_wait_reason(why, world)));
+            .chain(runner.wait_reasons.iter().flat_map(WaitReason::each).map(|why| describe_wait_reason(why, world)));
         let mut reasons = reasons.filter(|reason| given.insert(reason.clone())).collect_vec();
         let more = reasons.len().saturating_sub(3);
         reasons.truncate(3);
@@ -181,8 +181,8 @@ impl ActorRunners {
 
     /// The conditions that the upgrade tool was last waiting for.
     pub(super) fn wait_reasons(&self) -> impl Iterator<Item = &WaitReason> {
-        let alive = self.runners.first().filter(|driver| !driver.is_crashed);
-        alive.into_iter().flat_map(|driver| &driver.wait_reasons).flat_map(WaitReason::each)
+        let alive = self.runners.first().filter(|runner| !runner.is_crashed);
+        alive.into_iter().flat_map(|runner| &runner.wait_reasons).flat_map(WaitReason::each)
     }
 
     /// How PodDisruptionBudgets block the eviction that the upgrade tool last waited for. `None` if they do not.
@@ -195,18 +195,18 @@ impl ActorRunners {
     }
 
     pub(super) fn on_timer(&mut self, actor: ActorId, timer_generation: u32, world: &mut World) {
-        let driver = &mut self.runners[actor.index()];
-        if driver.timer_generation == timer_generation {
-            driver.wakeup_at = None;
+        let runner = &mut self.runners[actor.index()];
+        if runner.timer_generation == timer_generation {
+            runner.wakeup_at = None;
             self.run_actor(actor.index(), &[], world);
         }
     }
 
     pub(super) fn on_response(&mut self, actor: ActorId, command_id: u32, result: ApiResult, world: &mut World) {
-        let driver = &mut self.runners[actor.index()];
-        driver.pending_commands = driver.pending_commands.saturating_sub(1);
+        let runner = &mut self.runners[actor.index()];
+        runner.pending_commands = runner.pending_commands.saturating_sub(1);
         // A response to a command from before the upgrade tool's restart has a lower id, and is dropped.
-        if let Some(command_id) = command_id.checked_sub(driver.commands_before_restart) {
+        if let Some(command_id) = command_id.checked_sub(runner.commands_before_restart) {
             self.run_actor(actor.index(), &[CommandResponse { order: command_id, result }], world);
         }
     }
@@ -219,7 +219,7 @@ impl ActorRunners {
         figures: &RunStatistics,
         world: &mut World,
     ) {
-        let Some(driver) = self.runners.first_mut().filter(|driver| driver.result.is_none()) else { return };
+        let Some(runner) = self.runners.first_mut().filter(|runner| runner.result.is_none()) else { return };
         match disturbance {
             Some(Disturbance::StopPlan) => {
                 let actor = ActorId::from_index(0);
@@ -229,21 +229,21 @@ impl ActorRunners {
                     unit: step.unit,
                     phase: step.phase,
                 }));
-                driver.is_crashed = true;
-                driver.wait = Wakeups::default();
-                driver.wait_reasons.clear();
-                driver.log_messages.push((world.now(), "the upgrade tool crashed".to_owned()));
+                runner.is_crashed = true;
+                runner.wait = Wakeups::default();
+                runner.wait_reasons.clear();
+                runner.log_messages.push((world.now(), "the upgrade tool crashed".to_owned()));
                 self.reset_wakeup_timer(0, world);
             }
-            Some(Disturbance::StartPlan) if driver.is_crashed => {
-                driver.is_crashed = false;
+            Some(Disturbance::StartPlan) if runner.is_crashed => {
+                runner.is_crashed = false;
                 if let Some(restarted) =
-                    driver.actor.resumed().or_else(|| Some(driver.initial_state.as_ref()?.boxed_clone()))
+                    runner.actor.resumed().or_else(|| Some(runner.initial_state.as_ref()?.boxed_clone()))
                 {
-                    driver.actor = restarted;
+                    runner.actor = restarted;
                 }
-                driver.commands_before_restart = driver.commands_issued;
-                driver.log_messages.push((world.now(), "the upgrade tool was restarted".to_owned()));
+                runner.commands_before_restart = runner.commands_issued;
+                runner.log_messages.push((world.now(), "the upgrade tool was restarted".to_owned()));
                 self.run_actor(0, &[], world);
             }
             Some(_) | None => {}
@@ -257,19 +257,19 @@ impl ActorRunners {
             self.add_actor(Box::new(rebalancing), Some(ZoneRebalancer::DISPLAY_NAME), world);
         }
         for index in 0..self.runners.len() {
-            let driver = &mut self.runners[index];
-            if driver.result.is_some() || !driver.wait.polls_anything() {
+            let runner = &mut self.runners[index];
+            if runner.result.is_some() || !runner.wait.polls_anything() {
                 continue;
             }
             let idle = !(changes.machines || changes.api || changes.control_plane || !changes.ended.is_empty());
-            if idle && !driver.polls_any_change {
+            if idle && !runner.polls_any_change {
                 continue;
             }
-            driver.polls_any_change &= !changes.any;
+            runner.polls_any_change &= !changes.any;
             let now = world.now();
-            let from = if driver.last_acted_at == Some(now) { now + crate::base::Span::nanos(1) } else { now };
-            if let Some(tick) = driver.wait.tick(changes, from)
-                && driver.wakeup_at.is_none_or(|rings| tick < rings)
+            let from = if runner.last_acted_at == Some(now) { now + crate::base::Span::nanos(1) } else { now };
+            if let Some(tick) = runner.wait.tick(changes, from)
+                && runner.wakeup_at.is_none_or(|rings| tick < rings)
             {
                 self.schedule_wakeup(index, tick, world);
             }
@@ -277,49 +277,49 @@ impl ActorRunners {
     }
 
     fn schedule_wakeup(&mut self, actor_index: usize, at: Time, world: &mut World) {
-        let driver = &mut self.runners[actor_index];
-        driver.timer_generation += 1;
-        driver.wakeup_at = Some(at);
-        let event = Event::Actor { actor: ActorId::from_index(actor_index), alarm: driver.timer_generation };
+        let runner = &mut self.runners[actor_index];
+        runner.timer_generation += 1;
+        runner.wakeup_at = Some(at);
+        let event = Event::Actor { actor: ActorId::from_index(actor_index), alarm: runner.timer_generation };
         world.effects().queue.push(at, event);
     }
 
     fn reset_wakeup_timer(&mut self, actor_index: usize, world: &mut World) {
-        let driver = &mut self.runners[actor_index];
-        if driver.wakeup_at == driver.wait.alarm && driver.wakeup_at.is_some() {
+        let runner = &mut self.runners[actor_index];
+        if runner.wakeup_at == runner.wait.alarm && runner.wakeup_at.is_some() {
             return;
         }
-        driver.timer_generation += 1;
-        driver.wakeup_at = None;
-        if let Some(at) = driver.wait.alarm {
+        runner.timer_generation += 1;
+        runner.wakeup_at = None;
+        if let Some(at) = runner.wait.alarm {
             self.schedule_wakeup(actor_index, at.max(world.now()), world);
         }
     }
 
     fn run_actor(&mut self, actor_index: usize, answers: &[CommandResponse], world: &mut World) {
-        let driver = &mut self.runners[actor_index];
-        if driver.result.is_some() || driver.is_crashed {
+        let runner = &mut self.runners[actor_index];
+        if runner.result.is_some() || runner.is_crashed {
             return;
         }
         let orders = &mut self.command_buffer;
-        let api = world.reported(driver.client, &mut self.static_pods);
-        driver.wait = driver.actor.act(&world.view(api, &self.static_pods), answers, orders);
-        if api.is_err() && world.may_answer(driver.client) {
+        let api = world.reported(runner.client, &mut self.static_pods);
+        runner.wait = runner.actor.act(&world.view(api, &self.static_pods), answers, orders);
+        if api.is_err() && world.may_answer(runner.client) {
             // The API request failed, but a new connection may succeed. Wake the actor at its next poll to retry.
-            let again = driver.wait.looks().map(|(poll, _)| poll.after(world.now()));
-            let next = again.chain(driver.wait.alarm).min();
-            driver.wait.alarm = next;
+            let again = runner.wait.looks().map(|(poll, _)| poll.after(world.now()));
+            let next = again.chain(runner.wait.alarm).min();
+            runner.wait.alarm = next;
         }
-        driver.polls_any_change = driver.wait.looks_at_anything();
-        driver.last_acted_at = Some(world.now());
+        runner.polls_any_change = runner.wait.looks_at_anything();
+        runner.last_acted_at = Some(world.now());
         let actor = ActorId::from_index(actor_index);
-        let client = driver.client;
+        let client = runner.client;
         if !orders.blocked.is_empty() || !orders.commands.is_empty() {
-            driver.wait_reasons.clear();
-            std::mem::swap(&mut driver.wait_reasons, &mut orders.blocked);
+            runner.wait_reasons.clear();
+            std::mem::swap(&mut runner.wait_reasons, &mut orders.blocked);
         }
         if !orders.remarks.is_empty() {
-            driver.log_messages.extend(orders.remarks.drain(..).map(|remark| (world.now(), remark)));
+            runner.log_messages.extend(orders.remarks.drain(..).map(|remark| (world.now(), remark)));
         }
         let facts = &mut world.effects().facts;
         for (unit, phase, begins) in orders.phases.drain(..) {
@@ -333,10 +333,10 @@ impl ActorRunners {
             facts.push(Fact::RolloutIs { app, stage, percent });
         }
         let end_of_facts = facts.len();
-        driver.pending_commands += orders.commands.len() as u32;
+        runner.pending_commands += orders.commands.len() as u32;
         for (order, command) in orders.commands.drain(..) {
-            let number = driver.commands_before_restart + order;
-            driver.commands_issued = number + 1;
+            let number = runner.commands_before_restart + order;
+            runner.commands_issued = number + 1;
             world.order(actor, client, number, command);
         }
         if let Some(ended) = orders.ended.take() {
@@ -346,7 +346,7 @@ impl ActorRunners {
             let ended =
                 ended.and_then(|()| if is_checked { end_state::check_all_nodes_upgraded(world) } else { Ok(()) });
             world.effects().facts.insert(end_of_facts, Fact::PlanEnded { actor, completed: ended.is_ok() });
-            (driver.result, driver.ended_at) = (Some(ended), Some(world.now()));
+            (runner.result, runner.ended_at) = (Some(ended), Some(world.now()));
         }
         self.reset_wakeup_timer(actor_index, world);
     }
@@ -374,13 +374,17 @@ pub(super) fn append_blocker_root_causes(blocker_message: String, world: &World)
     let first_of_its_group = |at: &usize| !refused[..*at].iter().any(|other| other.pool == refused[*at].pool);
     let reason =
         |at: usize| world.store().layout().describe_launch_failure(&refused[at], || world.cloud().instances().iter());
-    let news = |at: &usize| !blocker_message.contains(&reason(*at));
+    let is_unreported = |at: &usize| !blocker_message.contains(&reason(*at));
     let told = |at: usize| {
         let group = refused[at].pool.map_or("the control plane", |pool| &world.spec().pools[pool].name);
         format!("; cannot launch a node for {group} in zone {}: {}", refused[at].zone.0 + 1, reason(at))
     };
-    let more: String =
-        (0..refused.len()).filter(first_of_its_group).filter(news).map(told).take(MAX_NODE_GROUPS_IN_MESSAGE).collect();
+    let more: String = (0..refused.len())
+        .filter(first_of_its_group)
+        .filter(is_unreported)
+        .map(told)
+        .take(MAX_NODE_GROUPS_IN_MESSAGE)
+        .collect();
     let waiting =
         describe_first_pending_pod(world.spec().apps.ids(), world).filter(|pending| !blocker_message.contains(pending));
     let hooks = world.api().refusing().map(|refusing| describe_webhook_rejection(refusing, world));

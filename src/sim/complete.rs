@@ -22,12 +22,12 @@ pub struct FinishedRun {
 ///
 /// # Errors
 /// If the cluster cannot become healthy, a simulator self-check fails, or the run is cancelled.
-pub fn run(scenario: &Scenario, seed: u64, watch: RunOptions<'_>) -> Result<FinishedRun, RunError> {
+pub fn run(scenario: &Scenario, seed: u64, options: RunOptions<'_>) -> Result<FinishedRun, RunError> {
     // Check for cancellation first: scheduling the initial pods of a large cluster is slow and cannot be cancelled.
-    if watch.is_stop_requested() {
+    if options.is_stop_requested() {
         return Err(RunError::Stopped { at: Time::ZERO });
     }
-    Simulation::new(scenario, seed, watch.trace)?.complete(scenario, watch)
+    Simulation::new(scenario, seed, options.trace)?.complete(scenario, options)
 }
 
 /// How much of a run's outcome is collected. Both levels omit latencies and requests in flight, which saves time.
@@ -45,12 +45,12 @@ pub(crate) fn run_with_detail_level(
     detail_level: OutcomeDetailLevel,
     scenario: &Scenario,
     seed: u64,
-    watch: RunOptions<'_>,
+    options: RunOptions<'_>,
 ) -> Result<FinishedRun, RunError> {
-    if watch.is_stop_requested() {
+    if options.is_stop_requested() {
         return Err(RunError::Stopped { at: Time::ZERO });
     }
-    Simulation::new(scenario, seed, watch.trace)?.with_outcome_detail(detail_level).complete(scenario, watch)
+    Simulation::new(scenario, seed, options.trace)?.with_outcome_detail(detail_level).complete(scenario, options)
 }
 
 /// The problems of a scenario's cluster, without simulating the upgrade. Empty if the cluster cannot be set up.
@@ -77,8 +77,8 @@ impl Simulation {
     ///
     /// # Errors
     /// If a simulator self-check fails, or [`RunOptions::stop`] is set.
-    pub fn complete(mut self, scenario: &Scenario, watch: RunOptions<'_>) -> Result<FinishedRun, RunError> {
-        let (ending, limit) = self.run_event_loop(scenario, watch)?;
+    pub fn complete(mut self, scenario: &Scenario, options: RunOptions<'_>) -> Result<FinishedRun, RunError> {
+        let (ending, limit) = self.run_event_loop(scenario, options)?;
         self.finish(scenario, &ending, limit)
     }
 
@@ -112,11 +112,11 @@ mod tests {
 
     #[test]
     fn a_lower_outcome_detail_changes_no_verdict_or_request_loss() {
-        let plan = scenario::parse("plan.toml", shipped::find("no-prestop").unwrap().text, &[], None).unwrap();
-        let whole = run(&plan, 2, RunOptions::default()).unwrap().outcome;
+        let scenario = scenario::parse("plan.toml", shipped::find("no-prestop").unwrap().text, &[], None).unwrap();
+        let whole = run(&scenario, 2, RunOptions::default()).unwrap().outcome;
         assert!(whole.requests.lost > 0 && !whole.workloads.is_empty());
         for needs in [OutcomeDetailLevel::Totals, OutcomeDetailLevel::Findings] {
-            let part = run_with_detail_level(needs, &plan, 2, RunOptions::default()).unwrap().outcome;
+            let part = run_with_detail_level(needs, &scenario, 2, RunOptions::default()).unwrap().outcome;
             assert_eq!((&part.digest, &part.reasons), (&whole.digest, &whole.reasons));
             assert_eq!((part.requests.lost, part.requests.exposed_s), (whole.requests.lost, whole.requests.exposed_s));
             assert_eq!(part.workloads == whole.workloads, needs == OutcomeDetailLevel::Findings);

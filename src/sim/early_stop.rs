@@ -27,9 +27,9 @@ impl FaultFreeReference {
     ///
     /// # Errors
     /// If a simulator self-check fails.
-    pub fn of(plan: &Scenario, seed: u64) -> Result<Option<FaultFreeReference>, RunError> {
+    pub fn of(scenario: &Scenario, seed: u64) -> Result<Option<FaultFreeReference>, RunError> {
         FaultFreeReference::record_fault_free_run(
-            plan,
+            scenario,
             seed,
             RecoveryCheckGranularity::PodsPerNode,
             RunOptions::default(),
@@ -41,19 +41,18 @@ impl FaultFreeReference {
         scenario: &Scenario,
         seed: u64,
         granularity: RecoveryCheckGranularity,
-        watch: RunOptions<'_>,
+        options: RunOptions<'_>,
     ) -> Result<Option<FaultFreeReference>, RunError> {
         let objective = &scenario.objective;
-        let sums = objective.max_api_gap.is_some() || objective.max_api_degraded.is_some();
-        // Never stop a runbook's run early: it names nodes and pods, so a later command can fail although the cluster
-        // has recovered.
+        let totals_only = objective.max_api_gap.is_some() || objective.max_api_degraded.is_some();
+        // Never stop a runbook early: it names nodes and pods, so a later command can fail even after a recovery.
         if scenario.runbook().is_some() {
             return Ok(None);
         }
         // Runs with replicated applications must not stop early: the comparison with the fault-free run does not cover
         // their leaders and replication lag.
         let has_hidden_state = !scenario.layout.operators.is_empty();
-        if sums
+        if totals_only
             || has_hidden_state
             || !scenario.rollouts.is_empty()
             || !scenario.faults.is_empty()
@@ -64,12 +63,12 @@ impl FaultFreeReference {
         let mut phases = Vec::new();
         let mut run = Simulation::new(scenario, seed, false)?;
         while let PauseReason::Phases(begun) = run.advance(scenario, Time::NEVER)? {
-            run.report_progress(watch)?;
+            run.report_progress(options)?;
             let named = begun.iter().filter_map(|begun| Some((begun.unit?, begun.phase)));
             let state = ClusterHealth::measure(&run, granularity);
             phases.extend(named.map(|(unit, phase)| (unit, phase, state.clone())));
         }
-        let (ending, limit) = run.run_event_loop(scenario, watch)?;
+        let (ending, limit) = run.run_event_loop(scenario, options)?;
         let end = run.world.clone();
         let outcome = run.finish(scenario, &ending, limit)?.outcome;
         let clean =
@@ -92,21 +91,21 @@ fn violation_survives_early_stop(violation: &Reason) -> bool {
 }
 
 impl Simulation {
-    /// Runs until the cluster has recovered from its faults and matches the fault-free run `calm`, or else to the end.
-    /// Also returns whether the run stopped early.
+    /// Runs until the cluster has recovered from its faults and matches the fault-free run `reference`, or else to the
+    /// end. Also returns whether the run stopped early.
     ///
     /// # Errors
     /// If a simulator self-check fails, or [`RunOptions::stop`] is set.
     pub fn follow(
         self,
         scenario: &Scenario,
-        calm: &FaultFreeReference,
-        watch: RunOptions<'_>,
+        reference: &FaultFreeReference,
+        options: RunOptions<'_>,
     ) -> Result<(FinishedRun, bool), RunError> {
         let whole = self.clone();
-        match self.run_until_recovered(scenario, calm, watch)? {
+        match self.run_until_recovered(scenario, reference, options)? {
             Some(ended) => Ok(ended),
-            None => Ok((whole.complete(scenario, watch)?, false)),
+            None => Ok((whole.complete(scenario, options)?, false)),
         }
     }
 
@@ -116,28 +115,28 @@ impl Simulation {
         mut self,
         scenario: &Scenario,
         fault_free_health: &FaultFreeReference,
-        watch: RunOptions<'_>,
+        options: RunOptions<'_>,
     ) -> Result<Option<(FinishedRun, bool)>, RunError> {
         if self.fault_has_no_effect(scenario, fault_free_health)? {
             return self.stop_run_early(scenario);
         }
         let mut since: Option<(UpgradeUnitRef, Time)> = None;
         while let PauseReason::Phases(begun) = self.advance(scenario, Time::NEVER)? {
-            self.report_progress(watch)?;
+            self.report_progress(options)?;
             let over = !self.is_exposed() && !self.has_active_faults(fault_free_health);
             let now = self.world.now();
-            let goes_on = |(first, at): (UpgradeUnitRef, Time), unit| first != unit || at < now;
+            let is_later_step = |(first, at): (UpgradeUnitRef, Time), unit| first != unit || at < now;
             for (unit, begun) in begun.iter().filter_map(|begun| Some((begun.unit?, begun))) {
                 match since {
                     _ if !over || !fault_free_health.matches_fault_free_at_phase(begun, &self) => since = None,
                     None => since = Some((unit, now)),
                     // The cluster has matched the fault-free run at two upgrade steps in a row, so it has recovered.
-                    Some(step) if goes_on(step, unit) => return self.stop_run_early(scenario),
+                    Some(step) if is_later_step(step, unit) => return self.stop_run_early(scenario),
                     Some(_) => {}
                 }
             }
         }
-        Ok(Some((self.complete(scenario, watch)?, false)))
+        Ok(Some((self.complete(scenario, options)?, false)))
     }
 
     /// Whether the run's only fault is the next event and changes nothing, for example because its target does not

@@ -220,7 +220,6 @@ fn simulation_limit_reason(
     Some(Reason { law, at_s, message, cause: Vec::new() })
 }
 
-/// The chain of events that led to an invariant's first violation.
 fn violation_causal_chain(invariant: &str, event: u64, trace: &Trace) -> Vec<String> {
     tell::chain(trace, |record| record.event == event && laws::can_violate(invariant, &record.fact))
 }

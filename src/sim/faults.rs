@@ -54,8 +54,7 @@ pub(crate) enum ScriptedClusterChange {
     MoveClientsToApiServer(MasterId),
 }
 
-/// Predetermined times for all injections of randomly recurring faults before `until`. Later injections are random as
-/// usual.
+/// Predetermined times for all injections of randomly recurring faults before `until`. Later ones stay random.
 #[derive(Clone, Debug)]
 pub(crate) struct FixedInjectionTimes {
     pub(crate) until: Time,
@@ -179,9 +178,9 @@ impl FaultInjector {
 
     /// Sets a fault's state, updates the count of scheduled injections and repairs, and returns the previous state.
     fn set_fault_state(&mut self, fault_index: usize, state: FaultState) -> FaultState {
-        let rated = matches!(self.specs[fault_index].trigger, Trigger::Every(_));
+        let is_recurring = matches!(self.specs[fault_index].trigger, Trigger::Every(_));
         let due = |state: FaultState| match state {
-            FaultState::Scheduled(_) => !rated,
+            FaultState::Scheduled(_) => !is_recurring,
             FaultState::Injected(mends) => mends.is_some(),
             FaultState::AwaitingTrigger | FaultState::Finished => false,
         };

@@ -52,9 +52,9 @@ impl Simulation {
             let before = self.statistics.steps.len();
             self.process_next_event()?;
             if self.statistics.steps.len() > before {
-                let begun = self.upgrade_phases_started_since(before);
-                if !begun.is_empty() {
-                    return Ok(PauseReason::Phases(begun));
+                let started = self.upgrade_phases_started_since(before);
+                if !started.is_empty() {
+                    return Ok(PauseReason::Phases(started));
                 }
             }
         }
@@ -67,14 +67,14 @@ impl Simulation {
         let steps = &self.statistics.steps;
         let of = |step: &crate::observe::figures::StepSpan| (self.to_fault_trigger_position(step.unit), step.phase);
         let keeps_repeats = self.actors.runbook().is_some();
-        let begun = |index: usize| {
+        let started = |index: usize| {
             let (unit, phase) = of(&steps[index]);
             let is_repeat =
                 unit.is_some() && steps[..index].iter().any(|earlier| earlier.phase == phase && of(earlier).0 == unit);
             let unit = unit.filter(|_| !is_repeat);
             (!is_repeat || keeps_repeats).then_some(StartedPhase { at: steps[index].start, unit, phase, index })
         };
-        (first_index..steps.len()).filter_map(begun).collect::<Vec<_>>()
+        (first_index..steps.len()).filter_map(started).collect::<Vec<_>>()
     }
 
     /// Converts a node or node group to the position by which fault triggers name it. `None` for a surge node.
@@ -122,14 +122,12 @@ impl Simulation {
         }
     }
 
-    /// Samples the future injection times of randomly recurring faults from another seed. All other random streams are
-    /// unchanged.
+    /// Samples the future times of randomly recurring faults from another seed. Other random streams are unchanged.
     pub fn reseed_faults(&mut self, seed: u64) {
         self.faults.reseed(seed, &mut self.world);
     }
 
-    /// Sets predetermined injection times for randomly recurring faults early in the run. Call it before the run
-    /// starts.
+    /// Predetermines the early injection times of randomly recurring faults. Call it before the run starts.
     pub(crate) fn set_fixed_injection_times(&mut self, arrivals: FixedInjectionTimes) {
         self.faults.set_fixed_injection_times(arrivals, &mut self.world);
     }

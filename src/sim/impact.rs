@@ -16,8 +16,7 @@ use crate::world::messages::fact::UpgradeUnit;
 const FAILOVER_ATTRIBUTION_WINDOW: Span = Span::secs(60);
 
 impl Simulation {
-    /// Attributes a group of clients' request failures to the workload that they call, or to cluster DNS if it was
-    /// down.
+    /// Attributes a client group's request failures to the workload that it calls, or to cluster DNS if that was down.
     fn add_client_failures_by_workload(
         &self,
         group: GroupId,
@@ -62,9 +61,9 @@ impl Simulation {
             UpgradeUnit::Pool(_) | UpgradeUnit::Cluster => false,
         };
         let steps = self.statistics.steps.iter().filter(is_control_plane).collect_vec();
-        let is_planned = |handover: &&ControlPlaneFailover| {
+        let is_planned = |failover: &&ControlPlaneFailover| {
             steps.iter().any(|step| {
-                (step.start..=step.end.unwrap_or(now) + FAILOVER_ATTRIBUTION_WINDOW).contains(&handover.from)
+                (step.start..=step.end.unwrap_or(now) + FAILOVER_ATTRIBUTION_WINDOW).contains(&failover.from)
             })
         };
         let injections = self.statistics.pod_removals.injections.iter();

@@ -34,7 +34,6 @@ impl Upgrade {
         })
     }
 
-    /// Returns the runbook line to which the invariant violation `reason` is attributed.
     pub(crate) fn runbook_line_of_violation(&self, reason: &Reason) -> Option<RunbookLine> {
         if reason.law == laws::COMPLETION { self.blocking_runbook_line() } else { self.runbook_line_at(reason.at_s) }
     }
@@ -73,11 +72,11 @@ impl EtcdStatus {
 pub(crate) fn simulate_runbook_commands(
     scenario: &Scenario,
     seed: u64,
-    watch: RunOptions<'_>,
+    options: RunOptions<'_>,
 ) -> Result<(Upgrade, ClusterStatus), RunError> {
     let mut run = Simulation::new(scenario, seed, false)?;
     while run.advance(scenario, Time::NEVER)? != PauseReason::Ended {
-        run.report_progress(watch)?;
+        run.report_progress(options)?;
     }
     let members = run.world.etcd().member_list().voters.count_ones();
     let up = u32::try_from(run.statistics.quorum.margin + i64::from(members / 2 + 1)).unwrap_or(0);

@@ -164,7 +164,7 @@ impl Simulation {
     pub fn new(scenario: &Scenario, seed: u64, trace: bool) -> Result<Simulation, RunError> {
         let spec = Arc::clone(&scenario.spec);
         let mut world = World::with_layout(Arc::clone(&spec), Arc::clone(&scenario.layout), seed)?;
-        let drivers = ActorRunners::new(scenario, &mut world);
+        let actors = ActorRunners::new(scenario, &mut world);
         let faults = FaultInjector::new(scenario, &mut world);
         let mut figures = RunStatistics::new(
             spec.control_plane.replicas,
@@ -186,7 +186,7 @@ impl Simulation {
             existing_problems: pre_upgrade_problems::describe_pre_upgrade_problems(&world).into(),
             stall_timeout: settles_within(&spec) + scenario.layout.operators.longest_drain_wait() * 2,
             world,
-            actors: drivers,
+            actors,
             faults,
             statistics: figures,
             impact_tracker: Some(Box::default()),
@@ -212,7 +212,7 @@ impl Simulation {
     pub(super) fn run_event_loop(
         &mut self,
         scenario: &Scenario,
-        watch: RunOptions<'_>,
+        options: RunOptions<'_>,
     ) -> Result<(UpgradeEnding, SimulationLimitReached), RunError> {
         let horizon = Time::ZERO + scenario.spec.horizon;
         let mut end = Time::NEVER;
@@ -247,8 +247,8 @@ impl Simulation {
                 return Ok((ending, SimulationLimitReached::EventCount));
             }
             self.process_next_event()?;
-            if watch.is_stop_requested() || self.event_count.is_multiple_of(EVENTS_PER_PROGRESS_REPORT) {
-                self.report_progress(watch)?;
+            if options.is_stop_requested() || self.event_count.is_multiple_of(EVENTS_PER_PROGRESS_REPORT) {
+                self.report_progress(options)?;
             }
         }
     }
@@ -266,11 +266,11 @@ impl Simulation {
     }
 
     /// Reports the simulated time to the progress callback, and returns an error if the run was cancelled.
-    pub(super) fn report_progress(&self, watch: RunOptions<'_>) -> Result<(), RunError> {
-        if let Some(progress) = watch.progress {
+    pub(super) fn report_progress(&self, options: RunOptions<'_>) -> Result<(), RunError> {
+        if let Some(progress) = options.progress {
             progress(self.world.now().secs_f64());
         }
-        match watch.is_stop_requested() {
+        match options.is_stop_requested() {
             true => Err(RunError::Stopped { at: self.world.now() }),
             false => Ok(()),
         }
@@ -280,9 +280,9 @@ impl Simulation {
     /// client traffic, do not affect the time of a stall.
     #[inline]
     pub(super) fn upgrade_end_before_event(&mut self, next_event_time: Time) -> Option<(Time, UpgradeEnding)> {
-        let goes_on = self.actors.upgrade_result().is_none()
+        let is_running = self.actors.upgrade_result().is_none()
             && next_event_time <= self.statistics.last_progress + self.stall_timeout;
-        if goes_on { None } else { self.detect_upgrade_end_or_stall(next_event_time) }
+        if is_running { None } else { self.detect_upgrade_end_or_stall(next_event_time) }
     }
 
     fn detect_upgrade_end_or_stall(&self, next_event_time: Time) -> Option<(Time, UpgradeEnding)> {
@@ -336,8 +336,8 @@ impl Simulation {
                 self.actors.crash_or_restart_upgrade_tool(happens, &self.statistics, &mut self.world);
             }
             ExternalEvent::Repair(fault) => {
-                let mends = self.faults.repair_fault(fault, &mut self.world);
-                self.actors.crash_or_restart_upgrade_tool(mends, &self.statistics, &mut self.world);
+                let repairs = self.faults.repair_fault(fault, &mut self.world);
+                self.actors.crash_or_restart_upgrade_tool(repairs, &self.statistics, &mut self.world);
             }
         }
     }
@@ -375,22 +375,22 @@ impl Simulation {
         let mut raft = false;
         let is_recorded = self.recorder.is_some() && !record::is_routine_kube_proxy_sync(&facts, &self.world);
         for fact in &facts {
-            let heard = ObservedEvent { at: now, event, fact: *fact };
-            self.digest.hear(&heard, &DigestNameResolver { world: &self.world, hashes: &self.name_hashes });
-            self.invariants.hear(&heard, self.world.store()).map_err(|broken| self.self_check_error(broken))?;
-            self.statistics.hear(&heard, self.world.store(), &self.pdb_requirements);
+            let observed = ObservedEvent { at: now, event, fact: *fact };
+            self.digest.hear(&observed, &DigestNameResolver { world: &self.world, hashes: &self.name_hashes });
+            self.invariants.hear(&observed, self.world.store()).map_err(|broken| self.self_check_error(broken))?;
+            self.statistics.hear(&observed, self.world.store(), &self.pdb_requirements);
             if let Some(harms) = &mut self.impact_tracker {
                 let state =
                     RunState { spec: self.world.spec(), store: self.world.store(), statistics: &self.statistics };
-                harms.observe(&heard, state);
+                harms.observe(&observed, state);
             }
             if !self.custom_invariants.is_empty() {
                 self.check_custom_invariants(event);
             }
-            self.faults.on_trace_event(&heard, &mut self.world);
+            self.faults.on_trace_event(&observed, &mut self.world);
             raft |= matches!(fact, Fact::MemberLeads { .. } | Fact::MemberStarted { .. } | Fact::MemberStopped { .. });
             if let Some(recorder) = self.recorder.as_mut().filter(|_| is_recorded) {
-                recorder.record_trace_event(heard, &self.world);
+                recorder.record_trace_event(observed, &self.world);
             }
         }
         facts.clear();
@@ -408,8 +408,8 @@ impl Simulation {
     }
 
     fn check_custom_invariants(&mut self, event: u64) {
-        let truth = ClusterState::new(self.world.now(), &self.statistics, self.world.store(), self.world.spec());
-        self.custom_invariants.ask(&truth, event);
+        let cluster = ClusterState::new(self.world.now(), &self.statistics, self.world.store(), self.world.spec());
+        self.custom_invariants.ask(&cluster, event);
     }
 
     /// Ends the run at `at`: counts the remaining client requests, flushes the remaining trace events and runs the

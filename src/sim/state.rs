@@ -26,7 +26,6 @@ pub(super) struct ClusterHealth {
 struct InfrastructureHealth {
     /// Number of Ready nodes, and how many of them are schedulable.
     ready_and_schedulable_nodes: (usize, usize),
-    /// Number of ready API servers and of serving etcd members.
     ready_api_servers_and_etcd_members: (usize, usize),
     /// Whether a controller manager and a scheduler hold their leader-election leases.
     is_lease_held: [bool; 2],

@@ -50,15 +50,15 @@ impl FixSearch<'_, '_> {
         &mut self,
         state: &mut TestedScenarioChanges,
     ) -> Result<FaultToleranceFixResult, SearchFailure> {
-        let ask = ProveOptions { statics: false, ..ProveOptions::default() };
-        let mut proof = self.prove_with_one_fault(state, &ask)?;
+        let options = ProveOptions { statics: false, ..ProveOptions::default() };
+        let mut proof = self.prove_with_one_fault(state, &options)?;
         let flaws_before = StoredRisk::from_risks(&proof.risks.flaws);
-        let mut problems = flaws::diagnose_fault_harms(&state.scenario, &ask, &proof, self.runner.stop_flag())?;
+        let mut problems = flaws::diagnose_fault_harms(&state.scenario, &options, &proof, self.runner.stop_flag())?;
         for _ in 0..MAX_FOLLOW_UP_FAULT_SEARCHES {
             if problems.is_empty() || self.is_out_of_time() {
                 break;
             }
-            for kind in proof.risks.flaws.iter().filter_map(|flaw| flaws::fault_kind_of_worst_run(flaw, &ask)) {
+            for kind in proof.risks.flaws.iter().filter_map(|flaw| flaws::fault_kind_of_worst_run(flaw, &options)) {
                 if !self.fault_kinds.iter().any(|known| std::ptr::eq(*known, kind)) {
                     self.fault_kinds.push(kind);
                 }
@@ -71,8 +71,8 @@ impl FixSearch<'_, '_> {
                 break;
             }
             *state = improved;
-            proof = self.prove_with_one_fault(state, &ask)?;
-            problems = flaws::diagnose_fault_harms(&state.scenario, &ask, &proof, self.runner.stop_flag())?;
+            proof = self.prove_with_one_fault(state, &options)?;
+            problems = flaws::diagnose_fault_harms(&state.scenario, &options, &proof, self.runner.stop_flag())?;
         }
         self.fault_kinds.clear();
         let results = SingleFaultResults {
@@ -88,20 +88,20 @@ impl FixSearch<'_, '_> {
     fn prove_with_one_fault(
         &self,
         state: &TestedScenarioChanges,
-        request: &ProveOptions,
+        options: &ProveOptions,
     ) -> Result<Proof, SearchFailure> {
         self.runner.report_progress("proving with one fault", 0, 0);
-        flaws::run_nested_fault_search(&state.scenario, request, self.runner.work_for_nested_search())
+        flaws::run_nested_fault_search(&state.scenario, options, self.runner.work_for_nested_search())
     }
 
-    /// Injects the fault kinds that fixes must tolerate into `plan`, and returns the problems that they cause.
-    pub(super) fn problems_under_faults(&self, plan: &Scenario) -> Result<Vec<Problem>, SearchFailure> {
+    /// Injects the fault kinds that fixes must tolerate into `scenario`, and returns the problems that they cause.
+    pub(super) fn problems_under_faults(&self, scenario: &Scenario) -> Result<Vec<Problem>, SearchFailure> {
         if self.fault_kinds.is_empty() {
             return Ok(Vec::new());
         }
-        let ask = flaws::quick_proof_options(self.fault_kinds.clone());
-        let proof = flaws::run_nested_fault_search(plan, &ask, self.runner.work_for_nested_search())?;
-        flaws::diagnose_fault_harms(plan, &ask, &proof, self.runner.stop_flag())
+        let options = flaws::quick_proof_options(self.fault_kinds.clone());
+        let proof = flaws::run_nested_fault_search(scenario, &options, self.runner.work_for_nested_search())?;
+        flaws::diagnose_fault_harms(scenario, &options, &proof, self.runner.stop_flag())
     }
 
     /// Adds to `advice` the verdict under one injected fault, and the problems that remain under it.
@@ -110,10 +110,10 @@ impl FixSearch<'_, '_> {
         advice: &mut Advice,
         original_scenario: &Scenario,
         state: &TestedScenarioChanges,
-        hardened: FaultToleranceFixResult,
+        fault_fixes: FaultToleranceFixResult,
     ) {
         let mut left = MultiSeedResults::default();
-        left.add_problems(hardened.problems);
+        left.add_problems(fault_fixes.problems);
         for finding in self.remaining_findings(original_scenario, state, &left) {
             let of = finding.workload.clone().unwrap_or_else(|| finding.invariant.clone());
             let why = format!("after one fault: {}. {} Fix: {}", finding.problem, finding.description(), finding.fix);
@@ -121,8 +121,8 @@ impl FixSearch<'_, '_> {
             advice.findings.push(finding);
         }
         if advice.verdict == Verdict::Holds {
-            advice.verdict = hardened.results.verdict;
+            advice.verdict = fault_fixes.results.verdict;
         }
-        advice.with_faults = Some(hardened.results);
+        advice.with_faults = Some(fault_fixes.results);
     }
 }

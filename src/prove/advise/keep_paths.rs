@@ -9,15 +9,15 @@ use crate::scenario::{self, Scenario};
 
 impl AdviseOptions {
     /// One error message for each path in `keep` that the scenario does not have. A typo would let a change through.
-    pub fn unknown(&self, plan: &Scenario) -> Vec<String> {
+    pub fn unknown(&self, scenario: &Scenario) -> Vec<String> {
         if self.keep.is_empty() {
             return Vec::new();
         }
-        let printed = scenario::parse_with(&plan.name, scenario::resolved(plan), (&[], None), &plan.own);
+        let printed = scenario::parse_with(&scenario.name, scenario::resolved(scenario), (&[], None), &scenario.own);
         let Ok(printed) = printed else { return Vec::new() };
         let mut all = all_key_paths(&printed.table);
-        all.extend(plan.spec.pools.iter().map(|pool| format!("node_pool.{}.count", pool.name)));
-        all.extend(plan.spec.budgets.iter().map(|budget| format!("budget.{}.max_unavailable", budget.name)));
+        all.extend(scenario.spec.pools.iter().map(|pool| format!("node_pool.{}.count", pool.name)));
+        all.extend(scenario.spec.budgets.iter().map(|budget| format!("budget.{}.max_unavailable", budget.name)));
         let is_known = |path: &&String| all.contains(path) || all.iter().any(|known| is_key_within_table(known, path));
         let unknown = self.keep.iter().filter(|path| !is_known(path));
         let message = |path: &String| {

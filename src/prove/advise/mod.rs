@@ -45,8 +45,7 @@ pub struct AdviseOptions {
     /// The limit on simulation events for confirming the advised changes; fewer seeds are used to stay within it. In a
     /// cluster with many simulated clients, each event is slower and counts as several. `None` means no limit.
     pub events: Option<u64>,
-    /// If above 0, the advised changes must also let the upgrade tolerate one injected fault, as `rollproof prove`
-    /// tests it.
+    /// If above 0, the advised changes must also let the upgrade tolerate one fault, as in `rollproof prove`.
     pub faults: u32,
 }
 
@@ -71,38 +70,42 @@ const MAX_FIX_SEARCH_RESUMPTIONS: usize = 3;
 /// The most failing seeds that are added to the search for fixes after each failed attempt to confirm the fixes.
 const MAX_SEEDS_ADDED_PER_FIX_SEARCH_RETRY: usize = 2;
 
-/// Searches for changes with which the scenario holds. Once [`ExecOptions::over`] is true, it returns the best result that it
-/// has simulated so far.
+/// Searches for changes with which the scenario holds. Once [`ExecOptions::over`] is true, it returns the best result
+/// that it has simulated so far.
 ///
 /// # Errors
 /// If the unchanged scenario cannot be simulated, or the search is interrupted.
-pub fn advise(plan: &Scenario, asked: &AdviseOptions, work: &mut ExecOptions<'_>) -> Result<Advice, SearchFailure> {
-    let runner = BatchRunner::new(work)?;
+pub fn advise(
+    scenario: &Scenario,
+    options: &AdviseOptions,
+    exec: &mut ExecOptions<'_>,
+) -> Result<Advice, SearchFailure> {
+    let runner = BatchRunner::new(exec)?;
     let stop = Some(runner.stop_flag());
     runner.report_progress("testing the unchanged scenario", 0, 0);
-    let review = catch_enumerated_run_failure(|| AssumptionReview::new(plan, ENUMERATED_SEED, stop))?;
-    let basis = review.scenario_to_simulate(plan);
-    let mut search = FixSearch::new(&basis, &runner, &asked.keep, ENUMERATED_SEED);
+    let review = catch_enumerated_run_failure(|| AssumptionReview::new(scenario, ENUMERATED_SEED, stop))?;
+    let effective = review.scenario_to_simulate(scenario);
+    let mut search = FixSearch::new(&effective, &runner, &options.keep, ENUMERATED_SEED);
     let mut unchanged = search.simulate_original_scenario()?;
     let cost = search.trial_runner.weighted_events_per_run();
     search.fixes_similar_workloads = cost > SHORT_RUN;
-    let initial_seeds = (MAX_INITIAL_ADVICE_SEEDS * SHORT_RUN / cost).min(MAX_INITIAL_ADVICE_SEEDS).min(asked.seeds);
+    let initial_seeds = (MAX_INITIAL_ADVICE_SEEDS * SHORT_RUN / cost).min(MAX_INITIAL_ADVICE_SEEDS).min(options.seeds);
     search.seeds = (1..=initial_seeds.max(1)).collect_vec();
     if search.seeds.len() > 1 {
         unchanged = search.simulate_original_scenario()?;
     }
-    let affordable = asked.events.map_or(asked.seeds, |most| (most / cost).max(MIN_FIX_CONFIRMATION_SEEDS));
-    let all = (1..=affordable.min(asked.seeds).max(1)).collect_vec();
+    let affordable = options.events.map_or(options.seeds, |most| (most / cost).max(MIN_FIX_CONFIRMATION_SEEDS));
+    let all = (1..=affordable.min(options.seeds).max(1)).collect_vec();
     let (mut state, mut confirmed) = search.find_and_confirm_changes(&mut unchanged, &all)?;
     let holds = confirmed.normal_start.failing_seeds.is_empty() && state.unfixed_drain_blockers.is_empty();
-    let hardened = (asked.faults > 0 && holds).then(|| search.fix_avoidable_fault_harm(&mut state)).transpose()?;
-    let had_flaws = hardened.as_ref().is_some_and(|hardened| !hardened.results.flaws_before.is_empty());
+    let fault_fixes = (options.faults > 0 && holds).then(|| search.fix_avoidable_fault_harm(&mut state)).transpose()?;
+    let had_flaws = fault_fixes.as_ref().is_some_and(|fault_fixes| !fault_fixes.results.flaws_before.is_empty());
     if had_flaws {
         (confirmed, _) = search.confirm_on_unused_seeds(&state, &all, false)?;
     }
-    let mut advice = search.build_advice(plan, &unchanged, &state, confirmed)?;
-    if let Some(hardened) = hardened {
-        search.add_single_fault_proof_results(&mut advice, plan, &state, hardened);
+    let mut advice = search.build_advice(scenario, &unchanged, &state, confirmed)?;
+    if let Some(fault_fixes) = fault_fixes {
+        search.add_single_fault_proof_results(&mut advice, scenario, &state, fault_fixes);
     }
     // Measure the effect of each change only if runs are short and no change is for fault tolerance. The measurement
     // uses fault-free runs, in which such a change would look useless.
@@ -110,12 +113,12 @@ pub fn advise(plan: &Scenario, asked: &AdviseOptions, work: &mut ExecOptions<'_>
         search.measure_without_each_change(&state, &mut advice.changes)?;
     }
     advice.application_changes = search.workloads_needing_code_changes(&state)?;
-    let changed = CandidateFixRunner::new(plan, &runner).scenario_with_steps(&state.steps);
-    let advised = review.scenario_to_simulate(changed.as_ref().unwrap_or(plan));
+    let changed = CandidateFixRunner::new(scenario, &runner).scenario_with_steps(&state.steps);
+    let advised = review.scenario_to_simulate(changed.as_ref().unwrap_or(scenario));
     let monitor = ProgressAndCancellation::new(stop, runner.work_for_nested_search().progress);
     advice.caveats = catch_enumerated_run_failure(|| review.caveats(&advised, advice.verdict, monitor))?;
     advice.verdict = advice.caveats.caveat_adjusted_verdict(advice.verdict);
-    advice.existing_problems = sim::pre_upgrade_problems(&basis, ENUMERATED_SEED);
+    advice.existing_problems = sim::pre_upgrade_problems(&effective, ENUMERATED_SEED);
     advice.document = changed.as_ref().map(scenario::document).unwrap_or_default();
     Ok(advice)
 }
@@ -125,15 +128,19 @@ pub fn advise(plan: &Scenario, asked: &AdviseOptions, work: &mut ExecOptions<'_>
 ///
 /// # Errors
 /// As [`advise`].
-pub fn quick_advice(plan: &Scenario, seed: u64, work: &mut ExecOptions<'_>) -> Result<Option<Advice>, SearchFailure> {
-    let runner = BatchRunner::new(work)?;
-    let mut search = FixSearch::new(plan, &runner, &[], seed);
+pub fn quick_advice(
+    scenario: &Scenario,
+    seed: u64,
+    exec: &mut ExecOptions<'_>,
+) -> Result<Option<Advice>, SearchFailure> {
+    let runner = BatchRunner::new(exec)?;
+    let mut search = FixSearch::new(scenario, &runner, &[], seed);
     let mut unchanged = search.simulate_original_scenario()?;
     if unchanged.normal_start.failing_seeds.is_empty() {
         return Ok(None);
     }
     let (state, confirmed) = search.find_and_confirm_changes(&mut unchanged, &[seed])?;
-    search.build_advice(plan, &unchanged, &state, confirmed).map(Some)
+    search.build_advice(scenario, &unchanged, &state, confirmed).map(Some)
 }
 
 impl FixSearch<'_, '_> {
@@ -200,13 +207,13 @@ impl FixSearch<'_, '_> {
         let mut confirmed =
             ResultsByStartUp { normal_start: state.normal_start.clone(), slow_start: state.slow_start.clone() };
         let rest = all_seeds.iter().copied().filter(|seed| !self.seeds.contains(seed)).collect_vec();
-        let slow_runs = if state.slow_start_plan.is_some() { rest.len() / SLOW_START_SEED_STRIDE } else { 0 };
+        let slow_runs = if state.slow_start_scenario.is_some() { rest.len() / SLOW_START_SEED_STRIDE } else { 0 };
         self.runner.report_progress("confirming on more seeds", 0, (rest.len() + slow_runs) as u64);
         for seeds in rest.chunks(SEEDS_PER_CONFIRM_BATCH).take_while(|_| !self.is_out_of_time()) {
             let slow_seeds = &seeds[..seeds.len() / SLOW_START_SEED_STRIDE];
             let results = self.trial_runner.run_both_start_ups(
                 ScenarioSeeds { scenario: &state.scenario, seeds },
-                state.slow_start_plan.as_ref().map(|scenario| ScenarioSeeds { scenario, seeds: slow_seeds }),
+                state.slow_start_scenario.as_ref().map(|scenario| ScenarioSeeds { scenario, seeds: slow_seeds }),
                 self.runner.timeout_callback(),
             )?;
             let is_new =

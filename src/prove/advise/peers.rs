@@ -26,8 +26,8 @@ pub(super) fn problems_inferred_from_peers(
     index: &ScenarioIndex<'_>,
     observed: &BTreeMap<ProblemSubject, Problem>,
 ) -> Vec<ProblemInferredFromPeer> {
-    let (plan, likeness) = (index.plan, equivalence_classes(&index.plan.spec));
-    let class = |app: AppId| (likeness[app], plan.layout.workload_layout(app).eligibility_class);
+    let (scenario, likeness) = (index.scenario, equivalence_classes(&index.scenario.spec));
+    let class = |app: AppId| (likeness[app], scenario.layout.workload_layout(app).eligibility_class);
     // Infer only temporary outages and request errors. Blocked drains and missing pods depend on scheduling and
     // capacity, so a similar workload may not have them.
     let is_transient = |problem: &&Problem| {
@@ -42,14 +42,14 @@ pub(super) fn problems_inferred_from_peers(
     }
     let presume = |app: AppId| {
         let (subject, &(observed_in, example)) = (ProblemSubject::Workload(app), examples.get(&class(app))?);
-        let is_exposed = index.has_clients(app) && !plan.accepts_finding(app, example.severity);
-        (is_exposed && plan.workload_role(app) == plan.workload_role(observed_in) && !observed.contains_key(&subject))
-            .then(|| ProblemInferredFromPeer {
-                problem: Problem { subject, evidence: ObservedWorkloadProblems::default(), ..example.clone() },
-                observed_in,
-            })
+        let is_exposed = index.has_clients(app) && !scenario.accepts_finding(app, example.severity);
+        let has_same_role = scenario.workload_role(app) == scenario.workload_role(observed_in);
+        (is_exposed && has_same_role && !observed.contains_key(&subject)).then(|| ProblemInferredFromPeer {
+            problem: Problem { subject, evidence: ObservedWorkloadProblems::default(), ..example.clone() },
+            observed_in,
+        })
     };
-    plan.spec.apps.ids().filter_map(presume).collect_vec()
+    scenario.spec.apps.ids().filter_map(presume).collect_vec()
 }
 
 #[cfg(test)]
@@ -73,14 +73,15 @@ mod tests {
         for (name, keys, caller) in apps {
             text += &format!("[app.{name}]\n{keys}\ntraffic.users = {{ from = '{caller}', rps = 10 }}\n");
         }
-        let plan = scenario::parse("peers", &text, &[], None).unwrap_or_else(|refused| panic!("{refused:#}"));
-        let harmed = plan.spec.apps.ids().find(|app| plan.spec.apps[*app].name == "harmed").unwrap();
+        let scenario = scenario::parse("peers", &text, &[], None).unwrap_or_else(|refused| panic!("{refused:#}"));
+        let harmed = scenario.spec.apps.ids().find(|app| scenario.spec.apps[*app].name == "harmed").unwrap();
         let peers = |severity| {
             let problem = Problem::new(ProblemSubject::Workload(harmed), severity, vec![Cause::NoPdb]);
-            let all =
-                problems_inferred_from_peers(&ScenarioIndex::new(&plan), &[(problem.subject.clone(), problem)].into());
-            let name =
-                |peer: &ProblemInferredFromPeer| plan.spec.apps[peer.problem.subject.workload().unwrap()].name.clone();
+            let observed = [(problem.subject.clone(), problem)].into();
+            let all = problems_inferred_from_peers(&ScenarioIndex::new(&scenario), &observed);
+            let name = |peer: &ProblemInferredFromPeer| {
+                scenario.spec.apps[peer.problem.subject.workload().unwrap()].name.clone()
+            };
             all.iter().map(name).collect::<Vec<_>>()
         };
         assert_eq!(peers(Severity::Outage), ["twin"]);

@@ -84,8 +84,7 @@ pub struct Fix {
     pub finding: Finding,
     /// The scenario key ([`AdvisedChange::path`]) of each change, such as `app.web.pre_stop`.
     pub paths: Vec<String>,
-    /// Whether the problem appeared only in the pessimistic runs, in which pods start slowly and exit at once on
-    /// SIGTERM.
+    /// Whether the problem appeared only in the pessimistic runs, where pods start slowly and exit at once on SIGTERM.
     pub only_with_slow_start: bool,
     /// If set, the problem was not observed in this workload but in the named one, which is configured alike. Only
     /// advice for large clusters, which is tested on few seeds, has such fixes.
@@ -180,8 +179,8 @@ pub(super) fn fix_results_for_problem(subject: &ProblemSubject, state: &TestedSc
             ..tried.totals
         }
     };
-    let (usual, slow) = (of(&state.normal_start), of(&state.slow_start));
-    if slow.failing > usual.failing { slow } else { usual }
+    let (at_normal_start, slow) = (of(&state.normal_start), of(&state.slow_start));
+    if slow.failing > at_normal_start.failing { slow } else { at_normal_start }
 }
 
 fn advised_change(change: &SettingChange) -> AdvisedChange {
@@ -211,7 +210,7 @@ impl FixSearch<'_, '_> {
         state: &TestedScenarioChanges,
         confirmed: ResultsByStartUp,
     ) -> Result<Advice, SearchFailure> {
-        let plan = self.index.plan;
+        let scenario = self.index.scenario;
         let changed = self.trial_runner.scenario_with_steps(&state.steps);
         let after = match changed.filter(|_| !state.unfixed_drain_blockers.is_empty()) {
             Some(still_blocked) => self.trial_runner.run_seeds(&still_blocked, &self.seeds)?.totals,
@@ -228,9 +227,9 @@ impl FixSearch<'_, '_> {
         let (fixes, changes) = self.fixes_and_changes(original_scenario, unchanged, state);
         Ok(Advice {
             schema: 1,
-            scenario: ScenarioId { name: plan.name.clone(), hash: plan.hash.clone() },
+            scenario: ScenarioId { name: scenario.name.clone(), hash: scenario.hash.clone() },
             model_version: MODEL_VERSION.to_owned(),
-            strategy: plan.strategy.name().to_owned(),
+            strategy: scenario.strategy.name().to_owned(),
             verdict: match (after.failing, findings.is_empty()) {
                 (0, _) => Verdict::Holds,
                 (_, true) => Verdict::Undecided,
@@ -269,15 +268,18 @@ impl FixSearch<'_, '_> {
             known.extend(new);
         }
         let fix = |(subject, paths): (&ProblemSubject, Vec<String>)| {
-            let usual = unchanged.normal_start.problems.get(subject);
-            let finding =
-                finding_for_all_seeds(&self.index, original_scenario, usual.or(self.original_problems.get(subject))?);
+            let at_normal_start = unchanged.normal_start.problems.get(subject);
+            let finding = finding_for_all_seeds(
+                &self.index,
+                original_scenario,
+                at_normal_start.or(self.original_problems.get(subject))?,
+            );
             let fix = remedies::summarize_changes(paths.iter().filter_map(|path| changes.get(path).copied()));
-            let example = self.similar_workloads.get(subject).copied().filter(|_| usual.is_none());
+            let example = self.similar_workloads.get(subject).copied().filter(|_| at_normal_start.is_none());
             let observed = example.map_or_else(|| subject.clone(), ProblemSubject::Workload);
             let only_with_slow_start = !unchanged.normal_start.problems.contains_key(&observed)
                 && unchanged.slow_start.problems.contains_key(&observed);
-            let observed_in = example.map(|app| self.index.plan.workload_object_name(app).clone());
+            let observed_in = example.map(|app| self.index.scenario.workload_object_name(app).clone());
             let problem = observed_in.as_ref().map(|other| format!("same risk as {}", other.qualified()));
             let finding = Finding { fix, problem: problem.unwrap_or_else(|| finding.problem.clone()), ..finding };
             Some(Fix { finding, paths, only_with_slow_start, observed_in })

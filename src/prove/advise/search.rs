@@ -22,7 +22,6 @@ use crate::world::ids::AppId;
 
 /// The most rounds of applying candidate fixes. Each round uncovers problems that the fixed ones had hidden.
 const MAX_FIX_SEARCH_ROUNDS: usize = 12;
-/// The most values that are tried for one scenario key.
 const MAX_TRIED_VALUES_PER_KEY: usize = 3;
 /// A change is judged to help only if, without it, the time at risk of dropping requests rises by more than 50% plus
 /// this margin. An estimate of the noise between two runs that differ in unrelated settings.
@@ -38,7 +37,7 @@ pub(super) struct TestedScenarioChanges {
     /// The scenario with `steps` applied and without the `unfixed_drain_blockers`.
     pub(super) scenario: Scenario,
     /// `scenario` with slow pod start-ups, if any workload is to be tested that way.
-    pub(super) slow_start_plan: Option<Scenario>,
+    pub(super) slow_start_scenario: Option<Scenario>,
     pub(super) normal_start: MultiSeedResults,
     pub(super) slow_start: MultiSeedResults,
     /// The problems found with normal start-ups, slow start-ups or injected faults.
@@ -98,15 +97,15 @@ pub(super) struct FixSearch<'p, 'w> {
 
 impl<'p, 'w> FixSearch<'p, 'w> {
     pub(super) fn new(
-        plan: &'p Scenario,
+        scenario: &'p Scenario,
         runner: &'p BatchRunner<'p, 'w>,
         protected_keys: &'p [String],
         seed: u64,
     ) -> Self {
         FixSearch {
             runner,
-            trial_runner: CandidateFixRunner::new(plan, runner),
-            index: ScenarioIndex::new(plan),
+            trial_runner: CandidateFixRunner::new(scenario, runner),
+            index: ScenarioIndex::new(scenario),
             protected_keys,
             seeds: vec![seed],
             cached_results: RefCell::default(),
@@ -125,7 +124,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
 
     /// Simulates the unchanged scenario. Unlike for a candidate fix, a failure to run is an error.
     pub(super) fn simulate_original_scenario(&self) -> Result<TestedScenarioChanges, SearchFailure> {
-        self.simulate_candidate(self.index.plan.clone(), Vec::new(), BTreeMap::new())
+        self.simulate_candidate(self.index.scenario.clone(), Vec::new(), BTreeMap::new())
     }
 
     /// Simulates a candidate set of changes. `None` if they make the scenario invalid or the cluster never healthy.
@@ -134,23 +133,23 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         steps: Vec<ScenarioFixStep>,
         blockers: &BTreeMap<AppId, Problem>,
     ) -> Result<Option<TestedScenarioChanges>, SearchFailure> {
-        let Some(plan) = self.trial_runner.scenario_with_steps(&steps) else { return Ok(None) };
+        let Some(scenario) = self.trial_runner.scenario_with_steps(&steps) else { return Ok(None) };
         let blocking_apps = blockers.keys().copied().collect_set();
-        let plan = if blockers.is_empty() { plan } else { plan.without_eviction_blockers(&blocking_apps) };
-        none_if_cluster_never_healthy(self.simulate_candidate(plan, steps, blockers.clone()))
+        let scenario = if blockers.is_empty() { scenario } else { scenario.without_eviction_blockers(&blocking_apps) };
+        none_if_cluster_never_healthy(self.simulate_candidate(scenario, steps, blockers.clone()))
     }
 
     fn simulate_candidate(
         &self,
-        plan: Scenario,
+        scenario: Scenario,
         steps: Vec<ScenarioFixStep>,
         blockers: BTreeMap<AppId, Problem>,
     ) -> Result<TestedScenarioChanges, SearchFailure> {
         // Test slow pod start-ups for each changed workload, and for each workload whose start-up time is only assumed.
         let changed = steps.iter().filter_map(|step| step.subject.workload()).collect_set();
         let is_tested = |app: &AppId| changed.contains(app) || self.index.is_start_up_time_assumed(*app);
-        let served = plan.spec.apps.ids().filter(|app| self.index.has_clients(*app));
-        let slow_plan = with_slow_start(&plan, served.filter(is_tested));
+        let served = scenario.spec.apps.ids().filter(|app| self.index.has_clients(*app));
+        let slow_plan = with_slow_start(&scenario, served.filter(is_tested));
         let values =
             effective_changes(&steps).into_iter().map(|change| (change.path(), change.value.clone())).collect_map();
         let candidate = CandidateFixCacheKey {
@@ -159,16 +158,16 @@ impl<'p, 'w> FixSearch<'p, 'w> {
             drain_blockers: blockers.keys().copied().collect_vec(),
         };
         let ResultsByStartUp { normal_start: usual, slow_start: slow } =
-            self.simulate_missing_seeds(candidate, &plan, slow_plan.as_ref())?;
+            self.simulate_missing_seeds(candidate, &scenario, slow_plan.as_ref())?;
         let mut both = usual.clone();
         both.add_problems(slow.problems.values().filter(|problem| problem.subject.workload().is_some()).cloned());
-        both.add_problems(self.problems_under_faults(&plan)?);
+        both.add_problems(self.problems_under_faults(&scenario)?);
         both.problems.retain(|subject, _| subject.workload().is_none_or(|app| !blockers.contains_key(&app)));
         Ok(TestedScenarioChanges {
             steps,
             unfixed_drain_blockers: blockers,
-            scenario: plan,
-            slow_start_plan: slow_plan,
+            scenario,
+            slow_start_scenario: slow_plan,
             normal_start: usual,
             slow_start: slow,
             problems: both.problems,
@@ -179,14 +178,14 @@ impl<'p, 'w> FixSearch<'p, 'w> {
     fn simulate_missing_seeds(
         &self,
         candidate: CandidateFixCacheKey,
-        plan: &Scenario,
-        slow_start_plan: Option<&Scenario>,
+        scenario: &Scenario,
+        slow_start_scenario: Option<&Scenario>,
     ) -> Result<ResultsByStartUp, SearchFailure> {
         let mut known = self.cached_results.borrow().get(&candidate).cloned().unwrap_or_default();
         let seeds = &self.seeds[known.normal_start.totals.seeds as usize..];
-        let slow_start = slow_start_plan.map(|scenario| ScenarioSeeds { scenario, seeds });
+        let slow_start = slow_start_scenario.map(|scenario| ScenarioSeeds { scenario, seeds });
         known.add_seeds(self.trial_runner.run_both_start_ups(
-            ScenarioSeeds { scenario: plan, seeds },
+            ScenarioSeeds { scenario, seeds },
             slow_start,
             &|| false,
         )?);
@@ -223,8 +222,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
                 .is_some_and(|original| !is_upgrade_blocker_or_lasting_outage(original))
     }
 
-    /// Applies the next untried scenario change for every problem, and simulates the result. `None` if there is nothing
-    /// left to try.
+    /// Applies the next untried scenario change for every problem, and simulates the result. `None` if none is left.
     fn apply_next_untried_fixes(
         &mut self,
         state: &TestedScenarioChanges,

@@ -91,7 +91,6 @@ impl ResultsByStartUp {
     }
 }
 
-/// A scenario and the seeds to simulate it with.
 pub(super) struct ScenarioSeeds<'a> {
     pub(super) scenario: &'a Scenario,
     pub(super) seeds: &'a [u64],
@@ -109,9 +108,9 @@ pub(super) struct CandidateFixRunner<'p, 'w> {
 }
 
 impl<'p, 'w> CandidateFixRunner<'p, 'w> {
-    pub(super) fn new(plan: &'p Scenario, runner: &'p BatchRunner<'p, 'w>) -> CandidateFixRunner<'p, 'w> {
-        let scenario_toml = scenario::document(plan);
-        CandidateFixRunner { scenario: plan, scenario_toml, runner, max_events_per_run: Cell::new(1) }
+    pub(super) fn new(scenario: &'p Scenario, runner: &'p BatchRunner<'p, 'w>) -> CandidateFixRunner<'p, 'w> {
+        let scenario_toml = scenario::document(scenario);
+        CandidateFixRunner { scenario, scenario_toml, runner, max_events_per_run: Cell::new(1) }
     }
 
     /// The number of simulation events in the longest run so far, scaled up for clusters whose events are slower. It
@@ -168,14 +167,14 @@ impl<'p, 'w> CandidateFixRunner<'p, 'w> {
 
 /// Returns a pessimistic copy of the scenario, in which the pods of `apps` start slowly. Workloads that were only
 /// assumed to ignore SIGTERM exit on it instead. `None` if the copy would equal the scenario.
-pub(super) fn with_slow_start(plan: &Scenario, apps: impl Iterator<Item = AppId>) -> Option<Scenario> {
-    let index = ScenarioIndex::new(plan);
+pub(super) fn with_slow_start(scenario: &Scenario, apps: impl Iterator<Item = AppId>) -> Option<Scenario> {
+    let index = ScenarioIndex::new(scenario);
     let is_slower =
         |app: &AppId| index.app(*app).start_up.max().is_none_or(|most| most < index.slowest_start_up_to_test(*app));
     let mut apps = apps.filter(is_slower).peekable();
-    let mut exiting = plan.spec.apps.ids().filter(|app| index.is_assumed_to_ignore_sigterm(*app)).peekable();
+    let mut exiting = scenario.spec.apps.ids().filter(|app| index.is_assumed_to_ignore_sigterm(*app)).peekable();
     apps.peek().or(exiting.peek())?;
-    let mut slow = plan.clone();
+    let mut slow = scenario.clone();
     let spec = Arc::make_mut(&mut slow.spec);
     apps.for_each(|app| spec.apps[app].start_up = Dist::Fixed(index.slowest_start_up_to_test(app)));
     exiting.for_each(|app| spec.apps[app].on_sigterm = OnSigterm::Exit);

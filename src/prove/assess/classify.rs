@@ -27,8 +27,8 @@ use crate::world::ids::AppId;
 /// upgrade), chosen for doing the most harm.
 const MAX_REPLAYED_CONTROL_RUNS: usize = 3;
 
-pub(crate) fn scenario_limits_time_at_risk(plan: &Scenario, fault_count: u32) -> bool {
-    explicitly_limited_invariants(plan, fault_count).contains(laws::NO_EXPOSURE)
+pub(crate) fn scenario_limits_time_at_risk(scenario: &Scenario, fault_count: u32) -> bool {
+    explicitly_limited_invariants(scenario, fault_count).contains(laws::NO_EXPOSURE)
 }
 
 /// Compares failing runs with control runs (same faults, no upgrade), for one scenario and one number of faults.
@@ -94,28 +94,28 @@ struct HarmInControlRuns {
 }
 
 impl HarmClassifier {
-    /// Creates a classifier of fault harm. `plan` must already have the pass criteria for this number of faults.
-    pub(crate) fn new(plan: &Scenario, faults: u32) -> HarmClassifier {
+    /// Creates a classifier of fault harm. `scenario` must already have the pass criteria for this number of faults.
+    pub(crate) fn new(scenario: &Scenario, faults: u32) -> HarmClassifier {
         HarmClassifier {
-            control_runs: ControlRuns::new(plan),
-            objective: plan.objective.clone(),
-            explicitly_limited_invariants: explicitly_limited_invariants(plan, faults),
-            accepted_findings: accepted_outages_and_errors(plan),
-            at_risk_time_limits: plan.time_at_risk_limits().clone(),
-            fails_on_residual_risk: plan.strict,
-            is_control_plane_assumed: plan.spec.control_plane.managed
-                && plan.layout.control_plane.hidden_from_scheduler,
+            control_runs: ControlRuns::new(scenario),
+            objective: scenario.objective.clone(),
+            explicitly_limited_invariants: explicitly_limited_invariants(scenario, faults),
+            accepted_findings: accepted_outages_and_errors(scenario),
+            at_risk_time_limits: scenario.time_at_risk_limits().clone(),
+            fails_on_residual_risk: scenario.strict,
+            is_control_plane_assumed: scenario.spec.control_plane.managed
+                && scenario.layout.control_plane.hidden_from_scheduler,
         }
     }
 
-    /// Copies this classifier's pass criteria for `plan`, a scenario that was reduced to a counterexample.
-    pub(crate) fn for_minimized_scenario(&self, plan: &Scenario) -> HarmClassifier {
+    /// Copies this classifier's pass criteria for `scenario`, a scenario that was reduced to a counterexample.
+    pub(crate) fn for_minimized_scenario(&self, scenario: &Scenario) -> HarmClassifier {
         HarmClassifier {
-            control_runs: ControlRuns::new(plan),
+            control_runs: ControlRuns::new(scenario),
             objective: self.objective.clone(),
             explicitly_limited_invariants: self.explicitly_limited_invariants.clone(),
-            accepted_findings: accepted_outages_and_errors(plan),
-            at_risk_time_limits: plan.time_at_risk_limits().clone(),
+            accepted_findings: accepted_outages_and_errors(scenario),
+            at_risk_time_limits: scenario.time_at_risk_limits().clone(),
             ..*self
         }
     }
@@ -277,8 +277,7 @@ impl HarmClassifier {
     ) -> Result<HarmInControlRuns, RunError> {
         let harms = |controls: &WorstHarm| {
             let all = self.harm_beyond_control_runs(run.outcome, controls);
-            // If etcd lost quorum because of the upgrade, all harm in the run counts, so no further control run can
-            // excuse it.
+            // If the upgrade cost etcd its quorum, all harm in the run counts, so no further control run can excuse it.
             let lost_quorum = all.iter().any(|excess| excess.invariant == laws::ETCD_QUORUM);
             all.into_iter().filter(move |excess| !lost_quorum && self.is_compared_with_control_runs(&excess.invariant))
         };
@@ -297,10 +296,10 @@ impl HarmClassifier {
             }
         }
         let injected = faults.iter().map(|(_, at)| *at).min().unwrap_or_default();
-        let handovers = unavoidable::overlapping_failovers(&outcome.impact, injected);
+        let overlapping = unavoidable::overlapping_failovers(&outcome.impact, injected);
         let mut replayed = sample.worst.clone();
-        for excess in harms(&sample.worst).filter(|_| !handovers.is_empty()) {
-            for (replay, trial) in FailoverReplay::for_each_time_shift(&handovers)
+        for excess in harms(&sample.worst).filter(|_| !overlapping.is_empty()) {
+            for (replay, trial) in FailoverReplay::for_each_time_shift(&overlapping)
                 .zip(control_runs_to_replay(&sample, &excess).into_iter().cycle())
             {
                 if self.exceeds_harm_in_control_runs(&excess, &replayed)
@@ -313,7 +312,7 @@ impl HarmClassifier {
         Ok(HarmInControlRuns {
             without_upgrade: sample.worst.clone(),
             with_replayed_failovers: replayed,
-            failovers: handovers,
+            failovers: overlapping,
         })
     }
 
@@ -360,8 +359,9 @@ impl HarmClassifier {
     }
 }
 
-fn accepted_outages_and_errors(plan: &Scenario) -> BTreeSet<(AppId, Severity)> {
-    plan.accepted_findings()
+fn accepted_outages_and_errors(scenario: &Scenario) -> BTreeSet<(AppId, Severity)> {
+    scenario
+        .accepted_findings()
         .filter(|(_, severity)| matches!(severity, Severity::Outage | Severity::Errors))
         .collect_set()
 }
@@ -380,7 +380,7 @@ fn control_runs_to_replay<'s>(sample: &'s ControlRunSample, excess: &HarmBeyondC
 }
 
 /// The invariants that the scenario's `[objective.faults.N]` table for this number of faults sets a limit for.
-fn explicitly_limited_invariants(plan: &Scenario, fault_count: u32) -> BTreeSet<&'static str> {
+fn explicitly_limited_invariants(scenario: &Scenario, fault_count: u32) -> BTreeSet<&'static str> {
     const INVARIANTS_BY_OBJECTIVE_KEY: [(&str, &str); 7] = [
         ("max_lost", laws::NO_LOSS),
         ("max_exposed", laws::NO_EXPOSURE),
@@ -394,9 +394,9 @@ fn explicitly_limited_invariants(plan: &Scenario, fault_count: u32) -> BTreeSet<
         Some(ValueKind::Table(table)) => Some(table.clone()),
         Some(_) | None => None,
     };
-    let tables = table(plan.table.get("objective")).and_then(|objective| table(objective.get("faults")));
+    let tables = table(scenario.table.get("objective")).and_then(|objective| table(objective.get("faults")));
     let number =
-        plan.objective_with_faults.iter().rev().map(|(number, _)| *number).find(|number| *number <= fault_count);
+        scenario.objective_with_faults.iter().rev().map(|(number, _)| *number).find(|number| *number <= fault_count);
     let own = tables.zip(number).and_then(|(tables, number)| table(tables.get(&number.to_string())));
     let given = |(key, _): &&(&str, &'static str)| own.as_ref().is_some_and(|own| own.get(key).is_some());
     INVARIANTS_BY_OBJECTIVE_KEY.iter().filter(given).map(|(_, law)| *law).collect_set()

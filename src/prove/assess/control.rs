@@ -24,8 +24,7 @@ use crate::world::spec::Spec;
 /// The fewest control runs (same faults, no upgrade) per Kubernetes version. Between this and the maximum, there is one
 /// run for each fault target.
 const MIN_CONTROL_RUNS: usize = 6;
-/// The most control runs (same faults, no upgrade) per Kubernetes version. A few more may be added for a harmed
-/// workload.
+/// The most control runs (same faults, no upgrade) per Kubernetes version. A harmed workload may get a few more.
 const MAX_CONTROL_RUNS: usize = 48;
 /// The limit on extra control runs (same faults, no upgrade) that fail the nodes of one harmed workload, one run per
 /// pod. In a large cluster, the other control runs may never hit those nodes.
@@ -58,7 +57,6 @@ pub(crate) struct ControlRunResult {
 /// The worst harm among some control runs (same faults, no upgrade).
 #[derive(Clone, Debug, Default)]
 pub(crate) struct WorstHarm {
-    /// The harm to the cluster as a whole.
     pub(crate) cluster_harm: ControlRunHarm,
     workload_harm: BTreeMap<AppId, ClientDisruption>,
 }
@@ -111,11 +109,11 @@ struct ClusterWithoutUpgrade {
 }
 
 impl ControlRuns {
-    pub(crate) fn new(plan: &Scenario) -> ControlRuns {
-        let plane = &plan.spec.control_plane;
+    pub(crate) fn new(scenario: &Scenario) -> ControlRuns {
+        let plane = &scenario.spec.control_plane;
         let mut versions = vec![plane.from, plane.to];
         versions.dedup();
-        let clusters = versions.into_iter().map(|version| ClusterWithoutUpgrade::new(plan, version)).collect_vec();
+        let clusters = versions.into_iter().map(|version| ClusterWithoutUpgrade::new(scenario, version)).collect_vec();
         ControlRuns { clusters, standard_run_cache: Mutex::default(), additional_run_cache: Mutex::default() }
     }
 
@@ -225,8 +223,8 @@ impl ControlRuns {
         let moved = |at: Time| Time::from_nanos((begin.nanos() + at.nanos()).saturating_sub(first.nanos()));
         let over = faults.iter().map(|(fault, at)| moved(*at) + fault.lasting.unwrap_or_default()).max();
         let cluster = &self.clusters[parameters.cluster_index];
-        let plan = cluster.scenario_with_recovery_time(over.unwrap_or(begin));
-        let mut run = match cluster.start_simulation(&plan, parameters.seed) {
+        let scenario = cluster.scenario_with_recovery_time(over.unwrap_or(begin));
+        let mut run = match cluster.start_simulation(&scenario, parameters.seed) {
             Err(RunError::NeverHealthy(_)) => return Ok(None),
             run => run?,
         };
@@ -238,16 +236,16 @@ impl ControlRuns {
             .targets
             .iter()
             .find_map(|it| if let FaultTarget::Master(master) = it { Some(*master) } else { None });
-        for (at, change) in replay.map(|replay| replay.scripted_changes(&plan.spec, failing)).unwrap_or_default() {
+        for (at, change) in replay.map(|replay| replay.scripted_changes(&scenario.spec, failing)).unwrap_or_default() {
             run.schedule_scripted_change(moved(at), change);
         }
-        if run.reach(&plan, |_| stop.load(Ordering::Relaxed))? == Some(true) {
+        if run.reach(&scenario, |_| stop.load(Ordering::Relaxed))? == Some(true) {
             return Err(RunError::Stopped { at: run.now() });
         }
         // Harm that outlasts the run normally excuses any harm during the upgrade. Do not let it do so in a replay,
         // because a leader failover or API reconnection is only temporary.
         let lasts = run.is_exposed() && replay.is_none();
-        let outcome = run.with_summary_statistics_only().complete(&plan, RunOptions::default())?.outcome;
+        let outcome = run.with_summary_statistics_only().complete(&scenario, RunOptions::default())?.outcome;
         let laws = outcome.reasons.into_iter().map(|reason| reason.law).collect_set();
         let cost = ControlRunHarm { exposed: to_nanos(outcome.requests.exposed_s), lasts, laws };
         let harm = WorstHarm { cluster_harm: cost, workload_harm: outcome.impact.workloads };
@@ -256,33 +254,31 @@ impl ControlRuns {
 }
 
 impl ClusterWithoutUpgrade {
-    fn new(plan: &Scenario, version: Version) -> ClusterWithoutUpgrade {
-        let mut plan = plan.clone();
-        let spec = Arc::make_mut(&mut plan.spec);
+    fn new(scenario: &Scenario, version: Version) -> ClusterWithoutUpgrade {
+        let mut scenario = scenario.clone();
+        let spec = Arc::make_mut(&mut scenario.spec);
         (spec.control_plane.from, spec.control_plane.to) = (version, version);
-        plan.strategy = SelectedStrategy::plain(&NONE);
-        plan.rollouts.clear();
-        plan.faults.clear();
-        // Clear the scenario's parsed TOML. Every control run would clone it, and it is needed only to print the
-        // scenario.
-        plan.table.entries.clear();
-        ClusterWithoutUpgrade { scenario: plan, initial_states: Default::default() }
+        scenario.strategy = SelectedStrategy::plain(&NONE);
+        scenario.rollouts.clear();
+        scenario.faults.clear();
+        // Clear the scenario's parsed TOML, which is needed only for printing. Every control run would clone it.
+        scenario.table.entries.clear();
+        ClusterWithoutUpgrade { scenario, initial_states: Default::default() }
     }
 
-    /// The scenario, with a simulated time limit long enough for the cluster to recover after the last fault ends at
-    /// `faults_end`.
+    /// The scenario, with a time limit long enough for the cluster to recover from faults that end at `faults_end`.
     fn scenario_with_recovery_time(&self, faults_end: Time) -> Scenario {
-        let mut plan = self.scenario.clone();
-        let spec = Arc::make_mut(&mut plan.spec);
+        let mut scenario = self.scenario.clone();
+        let spec = Arc::make_mut(&mut scenario.spec);
         spec.horizon =
             faults_end.since(Time::ZERO) + settles_within(spec) + outage::dead_connection_timeout(spec) + spec.tail;
-        plan
+        scenario
     }
 
-    fn start_simulation(&self, plan: &Scenario, seed: u64) -> Result<Simulation, RunError> {
-        let new = || Simulation::new(plan, seed, false);
+    fn start_simulation(&self, scenario: &Scenario, seed: u64) -> Result<Simulation, RunError> {
+        let new = || Simulation::new(scenario, seed, false);
         match usize::try_from(seed.wrapping_sub(1)).ok().and_then(|index| self.initial_states.get(index)) {
-            Some(start) => Ok(start.get_or_init(new).as_ref().map_err(Clone::clone)?.with_time_limit_of(plan)),
+            Some(start) => Ok(start.get_or_init(new).as_ref().map_err(Clone::clone)?.with_time_limit_of(scenario)),
             None => new(),
         }
     }
@@ -312,9 +308,10 @@ mod tests {
     #[test]
     fn interrupted_control_runs_end_at_once_and_are_not_cached() {
         let crash = ["fault=[{ kind = 'pod-crash', target = 'web-0', at = '10s' }]".to_owned()];
-        let plan = scenario::parse("book.toml", shipped::find("book-ch18").unwrap().text, &crash, None).unwrap();
-        let controls = ControlRuns::new(&plan);
-        let sample = |stop| controls.standard_control_runs(&[(&plan.faults[0], Time::ZERO)], &AtomicBool::new(stop));
+        let scenario = scenario::parse("book.toml", shipped::find("book-ch18").unwrap().text, &crash, None).unwrap();
+        let controls = ControlRuns::new(&scenario);
+        let sample =
+            |stop| controls.standard_control_runs(&[(&scenario.faults[0], Time::ZERO)], &AtomicBool::new(stop));
         assert!(matches!(sample(true), Err(RunError::Stopped { at }) if at == Time::ZERO));
         assert!(sample(false).unwrap().worst.cluster_harm.exposed > 0);
     }

@@ -35,43 +35,43 @@ pub fn with_objective_for(scenario: &Scenario, ask: &ProveOptions, faults: u32, 
 }
 
 /// Describes each pass criterion of a scenario (its `[objective]` table).
-pub(in crate::prove) fn describe_pass_criteria(plan: &Scenario, compares_with_control_runs: bool) -> Vec<String> {
-    let objective = &plan.objective;
-    let mut says = Vec::new();
+pub(in crate::prove) fn describe_pass_criteria(scenario: &Scenario, compares_with_control_runs: bool) -> Vec<String> {
+    let objective = &scenario.objective;
+    let mut clauses = Vec::new();
     let asks = |law: &str| objective.laws.contains(&law);
     if let Some(most) = objective.max_lost.filter(|_| asks(laws::NO_LOSS)) {
-        says.push(format!("at most {most} requests lost"));
+        clauses.push(format!("at most {most} requests lost"));
     }
     if compares_with_control_runs && objective.max_exposed.is_some() && asks(laws::NO_EXPOSURE) {
-        says.push(
+        clauses.push(
             "no workload is at risk of dropping requests, or has a total outage, for longer than in a control run"
                 .to_owned(),
         );
     } else if let Some(most) = objective.max_exposed.filter(|_| asks(laws::NO_EXPOSURE)) {
         // Round the limit up to a whole millisecond, to keep the printed text short.
         let most = crate::base::Span::millis(most.as_nanos().div_ceil(1_000_000));
-        says.push(format!("at risk of dropping requests for at most {most}"));
+        clauses.push(format!("at risk of dropping requests for at most {most}"));
     }
     if let Some(most) = objective.quorum_breaks.filter(|_| asks(laws::ETCD_QUORUM)) {
-        says.push(format!("etcd loses quorum at most {most} times"));
+        clauses.push(format!("etcd loses quorum at most {most} times"));
     }
     if let Some(most) = objective.max_api_gap.filter(|_| asks(laws::API_PATH)) {
-        says.push(format!("the Kubernetes API is unreachable for at most {most} at a time"));
+        clauses.push(format!("the Kubernetes API is unreachable for at most {most} at a time"));
     }
     if let Some(most) = objective.max_api_degraded.filter(|_| asks(laws::API_PATH)) {
-        says.push(format!("Kubernetes API requests may fail for at most {most} in total"));
+        clauses.push(format!("Kubernetes API requests may fail for at most {most} in total"));
     }
     if asks(laws::COMPLETION) {
-        says.push(match objective.completion {
+        clauses.push(match objective.completion {
             Completion::MustComplete => "the upgrade completes".to_owned(),
             Completion::MayStopSafely => "the upgrade completes or stops safely".to_owned(),
         });
-        says.extend(plan.max_duration.map(|most| format!("the upgrade takes at most {most}")));
+        clauses.extend(scenario.max_duration.map(|most| format!("the upgrade takes at most {most}")));
     }
-    let told = [laws::NO_LOSS, laws::NO_EXPOSURE, laws::ETCD_QUORUM, laws::API_PATH, laws::COMPLETION];
-    let applies = |law: &str| law != laws::APP_QUORUM || !plan.layout.operators.applications.is_empty();
-    let others = objective.laws.iter().filter(|law| !told.contains(law) && applies(law));
-    says.extend(others.map(|law| format!("invariant {law} holds")));
-    says.extend(plan.own.laws().iter().map(|law| format!("invariant {} holds", law.name())));
-    says
+    let described = [laws::NO_LOSS, laws::NO_EXPOSURE, laws::ETCD_QUORUM, laws::API_PATH, laws::COMPLETION];
+    let applies = |law: &str| law != laws::APP_QUORUM || !scenario.layout.operators.applications.is_empty();
+    let others = objective.laws.iter().filter(|law| !described.contains(law) && applies(law));
+    clauses.extend(others.map(|law| format!("invariant {law} holds")));
+    clauses.extend(scenario.own.laws().iter().map(|law| format!("invariant {} holds", law.name())));
+    clauses
 }

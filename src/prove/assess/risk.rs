@@ -52,8 +52,7 @@ pub struct Risk {
     pub by_fault: Vec<TriggeringFault>,
     /// The run in which the upgrade added the most harm to what the same faults do without an upgrade.
     pub worst: WorstRun,
-    /// A scenario change that removes this harm. `None` if no upgrade plan can avoid the harm, or if it was not
-    /// diagnosed.
+    /// A scenario change that removes this harm. `None` if the harm is unavoidable or was not diagnosed.
     pub fix: Option<FlawFix>,
     #[serde(skip)]
     pub(crate) example: ViolatingRun,
@@ -73,8 +72,7 @@ pub struct FlawFix {
     pub description: String,
     /// The change as `--set` arguments. Empty if it was not tested.
     pub set: Vec<String>,
-    /// Whether the change was confirmed by simulation: with it, injecting the same fault kind no longer causes the
-    /// harm.
+    /// Whether simulation confirmed the change: with it, injecting the same fault kind no longer causes the harm.
     pub tested: bool,
 }
 
@@ -111,7 +109,7 @@ pub struct TriggeringFault {
 pub struct Window {
     /// The estimated number of seconds of the upgrade in which a fault would cause the violation.
     pub window_s: f64,
-    /// The confidence interval of the estimate, in seconds.
+    /// The confidence interval of the estimate `window_s`, in seconds.
     pub window_interval_s: [f64; 2],
     /// The number of nodes or pods that the fault can hit.
     pub targets: u64,
@@ -138,8 +136,7 @@ pub struct WorstRun {
     /// How long the harm lasted, in seconds: the time at risk, the total outage or, for `etcd-quorum`, the time without
     /// quorum.
     pub harm_s: f64,
-    /// The same duration as `harm_s`, but in the worst run with the same faults and no upgrade. `None` if it was not
-    /// measured.
+    /// Like `harm_s`, but for the worst run with the same faults and no upgrade. `None` if it was not measured.
     pub control_s: Option<f64>,
     /// The same duration as `harm_s`, but in a run without an upgrade that replays the upgrade's leader failovers and
     /// API reconnections. `None` if none of those overlapped the harm.
@@ -162,8 +159,7 @@ pub struct Risks {
     pub failure_rate: FailureRate,
     /// The chance per upgrade that a single fault causes avoidable harm (a flaw). `None` if it was not measured.
     pub flaw_total: Option<Chance>,
-    /// The chance per upgrade that a single fault causes unavoidable harm (a residual risk). `None` if it was not
-    /// measured.
+    /// The chance per upgrade that a single fault causes unavoidable harm (a residual risk). `None` if not measured.
     pub residual_total: Option<Chance>,
     #[serde(skip)]
     flaw_windows: Vec<TriggeringFault>,

@@ -28,8 +28,7 @@ const POD_STATUS_RETRY_PERIOD: Span = Span::secs(10);
 /// estimate.
 const FAILOVER_EFFECT_DURATION: Span = Span::secs(10);
 
-/// The leader failovers and API reconnections that can have added to the harm of a fault that was injected at
-/// `injected_at`.
+/// The leader failovers and API reconnections that can have added to the harm of a fault injected at `injected_at`.
 pub(crate) fn overlapping_failovers(impact: &RunClientImpact, injected_at: Time) -> Vec<ControlPlaneFailover> {
     let overlaps = |failover: &&ControlPlaneFailover| {
         failover.to + FAILOVER_EFFECT_DURATION > injected_at && failover.from < impact.at_risk_until

@@ -138,8 +138,7 @@ impl Violation {
     }
 }
 
-/// The violations of all runs that differ only in seed, fault target and injection time, and so share a
-/// [`ViolationKey`].
+/// The violations that share a [`ViolationKey`]. Their runs differ only in seed, fault target and injection time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ViolationGroup {
     pub(crate) key: ViolationKey,

@@ -1,5 +1,4 @@
-//! Estimates the probability that an upgrade fails under random faults, by weighting each number of faults by its
-//! probability.
+//! Estimates the probability that an upgrade fails under random faults, as a weighted sum over the number of faults.
 //!
 //! Faults arrive independently at a given hourly rate, so their number is Poisson distributed. The failure rate with
 //! `k` faults comes from the seeds sampled with `k` faults. The upper limit assumes that untested numbers of faults

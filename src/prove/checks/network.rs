@@ -19,7 +19,7 @@ pub(super) fn check_no_lameduck(index: &ScenarioIndex<'_>) -> MessagesWithFixes 
 }
 
 pub(super) fn check_stale_dns_conntrack(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    let (spec, network) = (&index.plan.spec, &index.plan.layout.network);
+    let (spec, network) = (&index.scenario.spec, &index.scenario.layout.network);
     let with_entries = |(group, addressing): (&GroupId, &ClientAddressing)| match addressing {
         ClientAddressing::DnsQueries(queries) => {
             let app = spec.groups[*group].app;

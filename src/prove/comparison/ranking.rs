@@ -93,8 +93,7 @@ pub struct Tie {
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum NoWinner {
-    /// On some seed, a scheduled fault did not fire during the top-ranked variant's upgrade, so the comparison is
-    /// unfair.
+    /// The comparison is unfair: on some seed, a scheduled fault did not fire during the top-ranked variant's upgrade.
     FaultMissed,
     /// The top-ranked variant did not complete the upgrade on any seed.
     NotCompleted,

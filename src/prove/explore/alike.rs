@@ -30,8 +30,7 @@ const MAX_EXHAUSTIVE_FAULT_INJECTIONS: u64 = 40_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::prove) enum FaultInjectionRole {
-    /// The fault injection is simulated, and its result also stands for the skipped injections that are equivalent to
-    /// it.
+    /// The fault injection is simulated, and its result also stands for equivalent injections that are skipped.
     Representative,
     /// The fault injection is part of a random sample that is simulated to the end of the upgrade. The sample checks
     /// that stopping runs early and skipping equivalent injections hide no failure.
@@ -137,44 +136,45 @@ impl EquivalenceClasses {
             let roles = vec![FaultInjectionRole::Representative; self.kind_and_target_indices.len()];
             return vec![roles; injection_points.len()];
         }
-        let scene = run.scene(&self.workload_classes);
+        let snapshot = run.scene(&self.workload_classes);
         let situations = &mut self.target_state_ids;
-        let standing = self.targets.iter().map(|target| intern(situations, scene.of(*target))).collect_vec();
+        let target_states = self.targets.iter().map(|target| intern(situations, snapshot.of(*target))).collect_vec();
         let mut all = Vec::new();
         for moment in injection_points {
-            let sort = intern(&mut self.injection_point_classes, classify_injection_point(moment, &scene));
-            let changing = moment.adjacent_change.iter().flat_map(|beside| scene.apps_of(&beside.pods)).collect_vec();
+            let point_class = intern(&mut self.injection_point_classes, classify_injection_point(moment, &snapshot));
+            let changing =
+                moment.adjacent_change.iter().flat_map(|beside| snapshot.apps_of(&beside.pods)).collect_vec();
             let class = |(target, situation): (&FaultTarget, &u32)| {
                 (*situation as usize * 2 + usize::from(targets_any_of(*target, &changing))) * self.kind_count
             };
-            let classes = self.targets.iter().zip(&standing).map(class).collect_vec();
+            let classes = self.targets.iter().zip(&target_states).map(class).collect_vec();
             self.injections_per_class.resize(self.injection_point_classes.len(), Vec::new());
-            let met = &mut self.injections_per_class[sort as usize];
-            met.resize(self.target_state_ids.len() * 2 * self.kind_count, 0);
-            let mut lots = Vec::with_capacity(self.kind_and_target_indices.len());
+            let counts = &mut self.injections_per_class[point_class as usize];
+            counts.resize(self.target_state_ids.len() * 2 * self.kind_count, 0);
+            let mut selections = Vec::with_capacity(self.kind_and_target_indices.len());
             for (kind, target) in &self.kind_and_target_indices {
                 let is_drawn = self.cross_check_indices.pop_if(|next| *next == self.seen_injections).is_some();
                 self.seen_injections += 1;
-                let met = &mut met[classes[*target] + kind];
-                *met += 1;
+                let counts = &mut counts[classes[*target] + kind];
+                *counts += 1;
                 let runs_all = self.expected_injections <= MAX_EXHAUSTIVE_FAULT_INJECTIONS;
-                lots.push(match is_drawn {
+                selections.push(match is_drawn {
                     true => FaultInjectionRole::CrossCheck,
-                    false if runs_all || should_simulate_nth_equivalent(*met) => FaultInjectionRole::Representative,
+                    false if runs_all || should_simulate_nth_equivalent(*counts) => FaultInjectionRole::Representative,
                     false => FaultInjectionRole::Skipped,
                 });
             }
-            all.push(lots);
+            all.push(selections);
         }
         all
     }
 }
 
-fn classify_injection_point(moment: &InjectionPoint<'_>, scene: &RunSnapshot<'_>) -> InjectionPointClass {
-    let group = |begun: &StartedPhase| match begun.unit {
-        Some(UpgradeUnitRef::Master(_) | UpgradeUnitRef::Masters) => (NodeGroupKey::ControlPlane, scene.ahead(None)),
+fn classify_injection_point(moment: &InjectionPoint<'_>, snapshot: &RunSnapshot<'_>) -> InjectionPointClass {
+    let group = |started: &StartedPhase| match started.unit {
+        Some(UpgradeUnitRef::Master(_) | UpgradeUnitRef::Masters) => (NodeGroupKey::ControlPlane, snapshot.ahead(None)),
         Some(UpgradeUnitRef::Machine { pool, .. } | UpgradeUnitRef::Pool(pool)) => {
-            (NodeGroupKey::Pool(pool.index()), scene.ahead(Some(pool)))
+            (NodeGroupKey::Pool(pool.index()), snapshot.ahead(Some(pool)))
         }
         Some(UpgradeUnitRef::Cluster) | None => (NodeGroupKey::Other, 0),
     };
@@ -182,7 +182,7 @@ fn classify_injection_point(moment: &InjectionPoint<'_>, scene: &RunSnapshot<'_>
     let changes = moment
         .adjacent_change
         .map_or([false; 4], |beside| [beside.leader, beside.lease, !beside.pods.is_empty(), beside.after]);
-    let phase = moment.started_phase.map(|begun| begun.phase);
+    let phase = moment.started_phase.map(|started| started.phase);
     InjectionPointClass {
         phase,
         node_group: group,

@@ -1,5 +1,4 @@
-//! Orders fault kinds for `--fail-fast`: the kinds that most often make an upgrade fail are injected first, over the
-//! whole upgrade.
+//! Orders fault kinds for `--fail-fast`, which first injects the kinds that most often make an upgrade fail.
 //!
 //! The injection time matters far less than the kind: 3% to 9% of runs fail in each class of injection times. The times
 //! therefore stay in order, so that one fault-free run serves all of them.

@@ -76,8 +76,7 @@ impl FaultEnumeration<'_> {
 
 pub(crate) struct SingleFaultContext<'a> {
     pub(super) inputs: FaultEnumeration<'a>,
-    /// The specification of each fault kind on each target, cached because building it parses the kind's default
-    /// settings.
+    /// The specification of each fault kind on each target. Cached, because building one parses default settings.
     faults: Vec<FaultSpec>,
     pub(crate) injection_points: InjectionTimes,
     /// The periods of the fault-free run in which a fault is most likely to matter, by label.
@@ -268,8 +267,8 @@ impl<'a> RunForkGenerator<'a> {
                 PauseReason::Moment => self
                     .pending_points
                     .pop_first()
-                    .and_then(|((at, armed), due)| self.fork_current_state(at, armed, &due)),
-                PauseReason::Phases(begun) => self.on_phases_started(&begun),
+                    .and_then(|((at, armed_at), due)| self.fork_current_state(at, armed_at, &due)),
+                PauseReason::Phases(started) => self.on_phases_started(&started),
             };
             standing += fork.as_ref().map_or(0, |fork| fork.representatives.len());
             batch.extend(fork);
@@ -280,22 +279,22 @@ impl<'a> RunForkGenerator<'a> {
     /// Copies the run at the start of these upgrade phases, and schedules the later fault injection times in them.
     fn on_phases_started(&mut self, phases: &[StartedPhase]) -> Option<PausedRunFork> {
         let (scheduled, mut starts) = (self.fault_free_run.scheduled_event_count(), Vec::new());
-        for &begun in phases {
+        for &started in phases {
             // A fault trigger cannot name a phase without a `unit`, such as a surge node's. There, trigger the fault by
             // time instead, and slightly late, so that it cannot fire before the phase starts.
-            let (armed, least) = if begun.unit.is_some() {
+            let (armed_at, min_offset) = if started.unit.is_some() {
                 (scheduled, Span::ZERO)
             } else {
                 (self.initial_event_count, FAULT_OFFSET_FROM_CLUSTER_CHANGE)
             };
             for (part, offset) in
-                self.context.injection_points.offsets.get(begun.index).into_iter().flatten().enumerate()
+                self.context.injection_points.offsets.get(started.index).into_iter().flatten().enumerate()
             {
-                let due = match least.max(*offset) {
+                let due = match min_offset.max(*offset) {
                     Span::ZERO => &mut starts,
-                    later => self.pending_points.entry((begun.at + later, armed)).or_default(),
+                    later => self.pending_points.entry((started.at + later, armed_at)).or_default(),
                 };
-                due.push(PendingInjectionPoint::Phase { phase_start: begun, offset_index: part });
+                due.push(PendingInjectionPoint::Phase { phase_start: started, offset_index: part });
             }
         }
         self.fork_current_state(self.fault_free_run.now(), scheduled, &starts)
@@ -314,12 +313,15 @@ impl<'a> RunForkGenerator<'a> {
         let (triggers, moments): (Vec<_>, Vec<_>) =
             taken.map(|(_, due_points)| due_points.trigger_and_point(at, &context.injection_points)).unzip();
         let (mut standing, mut sample) = (Vec::new(), Vec::new());
-        for (trigger, lots) in triggers.into_iter().zip(self.classes.select_injections(&self.fault_free_run, &moments))
+        for (trigger, selections) in
+            triggers.into_iter().zip(self.classes.select_injections(&self.fault_free_run, &moments))
         {
-            for (aimed, lot) in lots.into_iter().enumerate().filter(|(aimed, _)| self.is_fault_in_pass[*aimed]) {
+            for (aimed, selection) in
+                selections.into_iter().enumerate().filter(|(aimed, _)| self.is_fault_in_pass[*aimed])
+            {
                 let injection = FaultInjection { fault_index: aimed, trigger };
                 self.enumerated_injections += 1;
-                match lot {
+                match selection {
                     FaultInjectionRole::Representative => {
                         self.representative_count += 1;
                         if self.representative_count.is_multiple_of(self.sampling_stride) {
@@ -344,8 +346,7 @@ impl<'a> RunForkGenerator<'a> {
 }
 
 impl PendingInjectionPoint {
-    /// Returns the trigger with which a scenario file injects a fault at `at`, and a description of that point in the
-    /// upgrade.
+    /// The trigger with which a scenario file injects a fault at `at`, and a description of that point in the upgrade.
     fn trigger_and_point<'m>(&'m self, at: Time, instants: &'m InjectionTimes) -> (Trigger, InjectionPoint<'m>) {
         match self {
             PendingInjectionPoint::LeaderOrEndpointChange(place) => (
@@ -356,11 +357,11 @@ impl PendingInjectionPoint {
                     adjacent_change: instants.beside.get(*place),
                 },
             ),
-            PendingInjectionPoint::Phase { phase_start: begun, offset_index: part } => {
-                let of = |unit| Trigger::Phase { unit, phase: begun.phase, offset: at.since(begun.at) };
+            PendingInjectionPoint::Phase { phase_start: started, offset_index: part } => {
+                let of = |unit| Trigger::Phase { unit, phase: started.phase, offset: at.since(started.at) };
                 (
-                    begun.unit.map_or(Trigger::At(at), of),
-                    InjectionPoint { started_phase: Some(begun), position_in_phase: *part, adjacent_change: None },
+                    started.unit.map_or(Trigger::At(at), of),
+                    InjectionPoint { started_phase: Some(started), position_in_phase: *part, adjacent_change: None },
                 )
             }
         }
@@ -387,16 +388,16 @@ mod tests {
     #[test]
     fn a_forked_run_equals_a_full_run_with_the_same_fault() {
         with_book_scenario("orchestrator-crash", InjectionCoverage::Every, |context| {
-            let plan = context.inputs.scenario;
+            let scenario = context.inputs.scenario;
             let mut forks = RunForkGenerator::new(context, FaultKindPass::All).unwrap();
             while let Some(batch) = forks.next_batch(usize::MAX).unwrap() {
                 for (fork, placed) in batch.iter().flat_map(PausedRunFork::representative_injections) {
-                    let mut own = plan.clone();
+                    let mut own = scenario.clone();
                     own.faults.push(context.fault_spec(placed));
                     let whole = sim::run(&own, 1, RunOptions::default()).unwrap().outcome;
                     let branch = fork
                         .with_fault(&context.fault_spec(placed))
-                        .complete(plan, RunOptions::default())
+                        .complete(scenario, RunOptions::default())
                         .unwrap()
                         .outcome;
                     assert_eq!(branch.digest, whole.digest, "{:?}", placed.trigger);

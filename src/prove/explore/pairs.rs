@@ -22,8 +22,7 @@ use crate::sim::{FaultFreeReference, PauseReason, Simulation, StartedPhase};
 // The names of earlier releases.
 pub use self::FaultPairResults as Pairs;
 
-/// The size of a batch of fault pairs, counted in first faults. Each first fault is run with every possible second
-/// fault.
+/// The size of a batch of fault pairs, counted in first faults. Each is run with every possible second fault.
 const FIRST_FAULTS_PER_BATCH: usize = 16;
 /// One in this many fault pairs, sampled uniformly, is run to the end to verify that stopping early is safe.
 const FULL_RUN_ONE_IN_N_FAULT_PAIRS: u64 = 64;
@@ -39,8 +38,7 @@ pub struct FaultPairResults {
     pub firsts: u64,
     /// The totals of the runs with two faults.
     pub tally: RunTotals,
-    /// Whether all pairs of faults were tried. False if the time budget ran out, or if the search stopped at a failing
-    /// run.
+    /// Whether all pairs of faults were tried. False if the search ran out of time or stopped at a failing run.
     pub complete: bool,
 }
 
@@ -121,8 +119,7 @@ pub(in crate::prove) fn enumerate_fault_pairs(
     }
 }
 
-/// The indices of the faults to inject at the start of `phase`. Omits each fault for which an equivalent one is
-/// injected.
+/// The indices of the faults to inject at the start of `phase`. Of faults with the same effect, only one is listed.
 fn faults_to_inject(classes: &mut EquivalenceClasses, run: &Simulation, phase: &StartedPhase) -> Vec<usize> {
     let point = InjectionPoint { started_phase: Some(phase), position_in_phase: 0, adjacent_change: None };
     let roles = classes.select_injections(run, &[point]).into_iter().flatten().enumerate();

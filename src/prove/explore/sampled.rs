@@ -21,8 +21,7 @@ use crate::statistics::sequential::{Decision, RateTest, TrialCounts};
 // The names of earlier releases.
 pub use self::SamplingResult as Sampled;
 
-/// The number of seeds in a batch of runs. The first batches are smaller, because one failing seed already decides the
-/// verdict.
+/// The number of seeds in a batch of runs. The first batches are smaller, because one failing seed decides the verdict.
 const SAMPLED_SEEDS_PER_BATCH: u64 = 256;
 const SEEDS_IN_FIRST_BATCH: u64 = 8;
 
@@ -41,7 +40,6 @@ pub(in crate::prove) struct SamplingOptions<'a> {
     pub(in crate::prove) simulator: FaultedRunSimulator<'a>,
     pub(in crate::prove) fault_count: u32,
     pub(in crate::prove) test: RateTest,
-    /// The possible targets, grouped by fault kind.
     pub(in crate::prove) targets_by_kind: &'a [Vec<TargetedFault>],
     pub(in crate::prove) injection_period: (Time, Time),
     pub(in crate::prove) seed_count_range: RangeInclusive<u64>,
@@ -182,9 +180,9 @@ fn sample_faults(seed: u64, faults: u32, kinds: &[Vec<TargetedFault>], from: Tim
     let one = |ordinal: u32| {
         let mut draw = draws.at(0, Name::new("a fault of a proof"), u64::from(ordinal));
         let kind = kinds.get(draw.below(kinds.len().max(1) as u64) as usize)?;
-        let aimed = kind.get(draw.below(kind.len().max(1) as u64) as usize)?;
+        let fault = kind.get(draw.below(kind.len().max(1) as u64) as usize)?;
         let at = Time::from_nanos((first + draw.below(moments)) * 1_000_000);
-        Some((aimed.when(Trigger::At(at)), at))
+        Some((fault.when(Trigger::At(at)), at))
     };
     let mut all = (0..faults).filter_map(one).collect_vec();
     all.dyn_sort_by_key(|(_, at)| *at);

@@ -89,10 +89,10 @@ mod tests {
         with_book_scenario("etcd-member-stop", InjectionCoverage::Classes, |context| {
             assert!(context.injection_count() > 400);
             let stop = context.inputs.stop;
-            let mut work =
+            let mut exec =
                 ExecOptions { jobs: 1, progress: &|_, _, _| {}, stop, over: &|| false, journal: &mut NoJournal };
             let mut sum = RunAggregator::default();
-            run_single_fault_sample(context, 50, &mut sum, &mut BatchRunner::new(&mut work).unwrap()).unwrap();
+            run_single_fault_sample(context, 50, &mut sum, &mut BatchRunner::new(&mut exec).unwrap()).unwrap();
             let tally = sum.finish();
             assert!((40..=50).contains(&tally.runs), "{}", tally.runs);
             assert!(tally.refuted > 0);

@@ -26,8 +26,7 @@ pub struct ShortcutChecks {
     pub both_ways: u64,
     /// How many of the sampled fault injections made the upgrade fail when the run continued to the end of the upgrade.
     pub refuted_to_the_end: u64,
-    /// How many of the sampled fault injections made the upgrade fail when the run stopped as soon as the cluster had
-    /// recovered.
+    /// How many of the sampled fault injections made the upgrade fail in runs that stopped once the cluster recovered.
     pub refuted_until_over: u64,
     /// The fault kinds that made the upgrade fail only in the random cross-check sample. Skipping equivalent fault
     /// injections would have missed them.
@@ -37,8 +36,9 @@ pub struct ShortcutChecks {
 impl ShortcutChecks {
     /// Computes the cross-check's results from the name and totals of each batch of a search's runs.
     pub fn of(batches: &[(String, RunTotals)]) -> ShortcutChecks {
-        let refuting = |sort: &str| -> BTreeSet<&String> {
-            let kinds = batches.iter().filter(|(name, _)| name.starts_with(sort)).flat_map(|(_, tally)| &tally.by_kind);
+        let refuting = |prefix: &str| -> BTreeSet<&String> {
+            let kinds =
+                batches.iter().filter(|(name, _)| name.starts_with(prefix)).flat_map(|(_, tally)| &tally.by_kind);
             kinds.filter(|(_, counts)| counts.refuted > 0).map(|(kind, _)| kind).collect_set()
         };
         let missed_kinds = refuting(FULL_FAULT_RUN_BATCH_PREFIX)

@@ -83,8 +83,8 @@ fn sample_and_search_fault_windows(
             let mut draw =
                 Draws::new(index + 1, 1).at(0, Name::new(VULNERABLE_WINDOW_BATCH_PREFIX).with(Name::new(&name)), 0);
             let at = time_from_millis((index * period_ms + draw.below(period_ms.max(1))) / runs);
-            let aimed = targets[draw.below(targets.len() as u64) as usize];
-            options.simulator.run(index + 1, &[(aimed.when(Trigger::At(at)), at)])
+            let targeted = targets[draw.below(targets.len() as u64) as usize];
+            options.simulator.run(index + 1, &[(targeted.when(Trigger::At(at)), at)])
         };
         for from in (0..runs).step_by(FAULT_RUNS_PER_BATCH as usize).filter(|_| !targets.is_empty()) {
             runner.report_progress(progress::RISK_WINDOWS_PROGRESS_LABEL, done + from, total);
@@ -136,8 +136,8 @@ fn find_harmful_fault_time_bounds(
 ) -> Result<BatchResult, SearchFailure> {
     let (example, spec, mut sum) = (&group.worst, &options.simulator.scenario.spec, RunAggregator::default());
     let label = example.faults.iter().flatten().find(|(key, _)| key == "target").map(|(_, it)| it.trim_matches('"'));
-    let is_target = |aimed: &TargetedFault| aimed.target.label(spec) == label.unwrap_or_default();
-    let Some(aimed) = faults_in_category(options.targeted_faults, &FaultCategory::of_violation(&group.key))
+    let is_target = |targeted: &TargetedFault| targeted.target.label(spec) == label.unwrap_or_default();
+    let Some(targeted) = faults_in_category(options.targeted_faults, &FaultCategory::of_violation(&group.key))
         .into_iter()
         .find(is_target)
     else {
@@ -147,7 +147,7 @@ fn find_harmful_fault_time_bounds(
         let mut violates = |distance_ms: u64| {
             let at =
                 time_from_millis((example.at_ns / 1_000_000).saturating_add_signed(direction * distance_ms as i64));
-            let seen = options.simulator.run(example.seed, &[(aimed.when(Trigger::At(at)), at)])?;
+            let seen = options.simulator.run(example.seed, &[(targeted.when(Trigger::At(at)), at)])?;
             let violates = seen.has_violation(&group.key);
             sum.add(seen);
             Ok::<bool, SearchFailure>(violates)

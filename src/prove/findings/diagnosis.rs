@@ -113,7 +113,7 @@ pub(crate) fn diagnose_problems(index: &ScenarioIndex<'_>, outcome: &Outcome) ->
 }
 
 fn cluster_problem(index: &ScenarioIndex<'_>, reason: &Reason) -> Problem {
-    let is_subnet_full = index.plan.layout.full_subnet_named_in(&reason.message).is_some();
+    let is_subnet_full = index.scenario.layout.full_subnet_named_in(&reason.message).is_some();
     let (severity, cause) = match reason.law.as_str() {
         laws::COMPLETION if is_subnet_full => (Severity::Blocks, Cause::SubnetFull),
         laws::COMPLETION => (Severity::Blocks, Cause::UpgradeStopped),
@@ -142,15 +142,15 @@ fn blocking_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId, pdbs
         return Some(cause);
     }
     let is_denied = outcome.workloads.values().any(|evidence| evidence.at_stop.webhook_denies_evictions);
-    if is_denied && index.plan.layout.operators.eviction_hooks.iter().any(|hook| hook.workloads.contains(&app)) {
+    if is_denied && index.scenario.layout.operators.eviction_hooks.iter().any(|hook| hook.workloads.contains(&app)) {
         return None;
     }
     if spec.is_daemon() || !(at_stop.awaits_drain || at_stop.is_held_by_pdb) {
         return None;
     }
-    let pods = index.plan.layout.workload_layout(app);
-    let drain =
-        kubectl_drain_settings(&index.plan.strategy.values).or_else(|| outcome.upgrade.runbook_stop.as_ref()?.drain);
+    let pods = index.scenario.layout.workload_layout(app);
+    let drain = kubectl_drain_settings(&index.scenario.strategy.values)
+        .or_else(|| outcome.upgrade.runbook_stop.as_ref()?.drain);
     let drain = drain.filter(|_| outcome.upgrade.result == UpgradeResult::Failed);
     let peers = || index.pdbs(app).iter().flat_map(|budget| &budget.apps).filter_map(|app| outcome.workloads.get(app));
     let waiting = || match () {
@@ -178,8 +178,8 @@ fn blocking_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId, pdbs
 fn permanent_pdb_block_cause(index: &ScenarioIndex<'_>, app: AppId) -> Option<Cause> {
     match *index.pdbs(app) {
         [] => None,
-        [_] if index.plan.layout.operators.deletes_pods_on_eviction(app) => None,
-        [budget] => (index.plan.spec.evictions_allowed(budget) == 0).then_some(Cause::PdbAllowsNoEviction),
+        [_] if index.scenario.layout.operators.deletes_pods_on_eviction(app) => None,
+        [budget] => (index.scenario.spec.evictions_allowed(budget) == 0).then_some(Cause::PdbAllowsNoEviction),
         [_, _, ..] => Some(Cause::PdbOverlap),
     }
 }
@@ -195,8 +195,8 @@ fn traffic_problem(
         evidence.ready_pods_if_unavailable.map(|_| Severity::Outage).or(evidence.quorum_loss.map(|_| Severity::Outage));
     let severity = severity.or(evidence.request_failure_severity())?;
     let breaks_quorum = evidence.quorum_loss.is_some() && violates(laws::APP_QUORUM);
-    let accepted = index.plan.accepts_finding(app, severity)
-        || !breaks_quorum && evidence.accepts_request_failure(index.plan, app, severity);
+    let accepted = index.scenario.accepts_finding(app, severity)
+        || !breaks_quorum && evidence.accepts_request_failure(index.scenario, app, severity);
     let counts = breaks_quorum
         || evidence.lost_requests > 0 && violates(laws::NO_LOSS)
         || evidence.time_at_risk > Span::ZERO && violates(laws::NO_EXPOSURE)

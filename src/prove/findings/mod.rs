@@ -32,7 +32,7 @@ pub(super) fn add_findings(
     finished: &mut FinishedRun,
     simulated: &Scenario,
     original_scenario: &Scenario,
-    watch: RunOptions<'_>,
+    run_options: RunOptions<'_>,
 ) -> Result<(), RunError> {
     let index = ScenarioIndex::new(simulated);
     let mut report =
@@ -48,7 +48,7 @@ pub(super) fn add_findings(
             break;
         }
         let unblocked = simulated.without_eviction_blockers(&blockers);
-        let again = match sim::run(&unblocked, finished.outcome.seed, RunOptions { progress: None, ..watch }) {
+        let again = match sim::run(&unblocked, finished.outcome.seed, RunOptions { progress: None, ..run_options }) {
             Ok(again) => again,
             Err(stopped @ RunError::Stopped { .. }) => return Err(stopped),
             // If the run without the drain blockers cannot be simulated, keep the findings so far and report no error,
@@ -79,8 +79,8 @@ fn unaccepted_drain_blockers(problems: &[Problem]) -> impl Iterator<Item = AppId
 
 /// One accepted problem for each workload that the user allows to block drains. No run shows these problems, because
 /// the workloads' eviction blockers are removed when the scenario is read.
-fn accepted_drain_blockers(plan: &Scenario) -> impl Iterator<Item = Problem> {
-    plan.accepted_findings().filter(|(_, severity)| *severity == Severity::Blocks).map(|(app, severity)| Problem {
+fn accepted_drain_blockers(scenario: &Scenario) -> impl Iterator<Item = Problem> {
+    scenario.accepted_findings().filter(|(_, severity)| *severity == Severity::Blocks).map(|(app, severity)| Problem {
         accepted: true,
         ..Problem::new(ProblemSubject::Workload(app), severity, vec![Cause::ManualEviction])
     })
@@ -130,7 +130,7 @@ impl FindingCollector<'_> {
             self.subjects.contains(&ProblemSubject::Workload(*app))
                 || run.outcome.workloads.get(app).is_some_and(|evidence| evidence.request_failure_severity().is_some())
         };
-        let apps = self.index.plan.spec.apps.ids().filter(|app| self.index.has_clients(*app) && !is_harmed(app));
+        let apps = self.index.scenario.spec.apps.ids().filter(|app| self.index.has_clients(*app) && !is_harmed(app));
         (run.outcome.upgrade.result == UpgradeResult::Completed).then(|| apps.collect_vec())
     }
 }

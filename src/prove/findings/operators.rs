@@ -25,7 +25,7 @@ pub(in crate::prove) fn permanent_drain_block_cause(
         _ if !index.pdbs(application.app).is_empty() => Some(Cause::PdbOverlap),
         OperatorPdbPolicy::ByRole => (members == 1 || members > 1 && !hands_over).then_some(Cause::OperatorPdbLeader),
         OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Block) => {
-            (application.data_copy_count(&index.plan.spec) == 1).then_some(Cause::LastVolumeCopy)
+            (application.data_copy_count(&index.scenario.spec) == 1).then_some(Cause::LastVolumeCopy)
         }
         OperatorPdbPolicy::PerNode(
             LastVolumeCopyPolicy::Move | LastVolumeCopyPolicy::MoveAll | LastVolumeCopyPolicy::Allow,
@@ -59,7 +59,7 @@ pub(super) fn operator_block_cause(index: &ScenarioIndex<'_>, outcome: &Outcome,
 /// Why node drains can break a replicated application's quorum, judged from its configuration without simulating.
 /// `None` if they cannot.
 pub(in crate::prove) fn quorum_weakness_cause(index: &ScenarioIndex<'_>, application: &ReplicatedApp) -> Option<Cause> {
-    let spec = &index.plan.spec;
+    let spec = &index.scenario.spec;
     let tolerance = application.tolerated_member_failures(spec)?;
     let evictable = |app: AppId| index.pdbs(app).iter().map(|pdb| spec.evictions_allowed(pdb)).min();
     let is_unprotected = |app: AppId| evictable(app).unwrap_or(index.app(app).replicas) > tolerance;
@@ -72,7 +72,7 @@ pub(in crate::prove) fn quorum_weakness_cause(index: &ScenarioIndex<'_>, applica
         OperatorPdbPolicy::ByRole | OperatorPdbPolicy::PerNode(_) | OperatorPdbPolicy::UntilInSync => None,
         OperatorPdbPolicy::None if application.delays_shutdown_until_safe => None,
         OperatorPdbPolicy::None if application.workloads().any(is_unprotected) => Some(Cause::QuorumUnprotected),
-        OperatorPdbPolicy::None if index.plan.layout.operators.deletes_pods_on_eviction(application.app) => None,
+        OperatorPdbPolicy::None if index.scenario.layout.operators.deletes_pods_on_eviction(application.app) => None,
         OperatorPdbPolicy::None => application.members.iter().any(is_ready_early).then_some(Cause::ReadyBeforeInSync),
     }
 }
@@ -84,7 +84,7 @@ pub(super) fn quorum_loss_cause(
     evidence: &ObservedWorkloadProblems,
 ) -> Option<Cause> {
     let (application, (state, _)) = (index.replicated_application(app)?, evidence.quorum_loss?);
-    let has_one_copy = application.node_storage.is_some() && application.data_copy_count(&index.plan.spec) == 1;
+    let has_one_copy = application.node_storage.is_some() && application.data_copy_count(&index.scenario.spec) == 1;
     Some(match quorum_weakness_cause(index, application) {
         _ if has_one_copy => Cause::QuorumTooSmall,
         Some(cause @ (Cause::QuorumTooSmall | Cause::QuorumUnprotected)) => cause,
@@ -96,8 +96,7 @@ pub(super) fn quorum_loss_cause(
     })
 }
 
-/// The root cause of failed requests to a replicated application, if it lies in the replication, such as a leader
-/// change.
+/// The root cause of failed requests to a replicated application, if it lies in replication, as in a leader change.
 pub(super) fn request_failure_cause(
     index: &ScenarioIndex<'_>,
     app: AppId,
@@ -136,10 +135,10 @@ pub(super) fn request_failure_cause(
 pub(super) fn operator_problem_evidence(index: &ScenarioIndex<'_>, app: AppId, problem: &Problem) -> Option<String> {
     let cause = *problem.causes.first()?;
     if cause == Cause::EvictionDenied {
-        let hooks = index.plan.layout.operators.eviction_hooks.iter();
+        let hooks = index.scenario.layout.operators.eviction_hooks.iter();
         let own =
-            hooks.filter(|hook| index.plan.spec.webhooks[hook.webhook].app == app).flat_map(|hook| &hook.workloads);
-        let names = own.map(|app| index.plan.workload_object_name(*app).qualified()).collect_vec();
+            hooks.filter(|hook| index.scenario.spec.webhooks[hook.webhook].app == app).flat_map(|hook| &hook.workloads);
+        let names = own.map(|app| index.scenario.workload_object_name(*app).qualified()).collect_vec();
         return Some(format!("It denies evictions of {}.", abbreviated_list(&names, 3, "more workload")));
     }
     let application = index.replicated_application(app)?;

@@ -27,13 +27,13 @@ pub(crate) fn describe_problem(
     problem: &Problem,
     trace: Option<&Trace>,
 ) -> Finding {
-    let (plan, evidence, app) = (index.plan, &problem.evidence, problem.subject.workload());
+    let (scenario, evidence, app) = (index.scenario, &problem.evidence, problem.subject.workload());
     let (object, subject) = match &problem.subject {
         ProblemSubject::Workload(app) => {
-            (plan.workload_object_name(*app).clone(), plan.workload_object_name(*app).qualified())
+            (scenario.workload_object_name(*app).clone(), scenario.workload_object_name(*app).qualified())
         }
         ProblemSubject::Cluster(law) => {
-            (ObjectName { kind: "Cluster".to_owned(), namespace: None, name: plan.name.clone() }, law.clone())
+            (ObjectName { kind: "Cluster".to_owned(), namespace: None, name: scenario.name.clone() }, law.clone())
         }
     };
     let cause = problem.causes.first().copied().unwrap_or(Cause::OtherInvariant);
@@ -41,8 +41,10 @@ pub(crate) fn describe_problem(
     let is_about_traffic = matches!(problem.severity, Severity::Outage | Severity::Errors);
     let seconds = evidence.quorum_loss.map(|(_, lost)| lost).or(downtime_of_outage(problem).map(|down| down.duration));
     let seconds = seconds.unwrap_or(evidence.time_at_risk);
-    let blame = problem.runbook.as_ref();
-    let runbook_location = blame.filter(|blame| blame.is_cause).map(|blame| blame.line.location.clone());
+    let runbook_line = problem.runbook.as_ref();
+    let runbook_location = runbook_line
+        .filter(|runbook_line| runbook_line.is_cause)
+        .map(|runbook_line| runbook_line.line.location.clone());
     Finding {
         id: format!("{}:{subject}", problem.severity.name()),
         severity: problem.severity,
@@ -50,7 +52,7 @@ pub(crate) fn describe_problem(
         object,
         workload: app.map(|app| index.app(app).name.clone()),
         location: runbook_location.or_else(|| original_scenario.workload_source_location(app?)),
-        runbook: blame.map(|blame| blame.line.clone()),
+        runbook: runbook_line.map(|runbook_line| runbook_line.line.clone()),
         problem: match (app, reason) {
             (Some(app), _) => problem_headline(index, app, problem),
             (None, reason) => reason.map(|reason| reason.message.clone()).unwrap_or_default(),
@@ -58,8 +60,8 @@ pub(crate) fn describe_problem(
         cause: cause.description().name,
         explanation: cause.description().explanation,
         details: app.map_or_else(|| describe_subnet_usage(index, problem), |app| problem_details(index, app, problem)),
-        fix: blame
-            .and_then(|blame| blame.fix.clone())
+        fix: runbook_line
+            .and_then(|runbook_line| runbook_line.fix.clone())
             .unwrap_or_else(|| index.remedy_for_causes(app, &problem.causes).summary()),
         affects: app.map(|app| affected_workloads(index, app, problem)).unwrap_or_default(),
         seconds: if is_about_traffic { seconds.as_secs_f64() } else { 0.0 },
@@ -88,8 +90,7 @@ fn violated_invariant(problem: &Problem) -> &str {
     }
 }
 
-/// Returns the period without a Ready pod, if the problem is an outage in which the workload lacked Ready pods or
-/// targets.
+/// The period without a Ready pod, if the problem is an outage in which the workload lacked Ready pods or targets.
 fn downtime_of_outage(problem: &Problem) -> Option<&WorkloadDowntime> {
     let evidence = &problem.evidence;
     let lacked_pods = evidence.ready_pods_if_unavailable.is_some()
@@ -152,8 +153,8 @@ fn problem_headline(index: &ScenarioIndex<'_>, app: AppId, problem: &Problem) ->
 
 /// How the addresses of the subnet that stopped the upgrade are used.
 fn describe_subnet_usage(index: &ScenarioIndex<'_>, problem: &Problem) -> Option<String> {
-    let subnet = index.plan.layout.full_subnet_named_in(&problem.cluster_violation.as_ref()?.message)?;
-    let (used, each) = (subnet.addresses_used_at_start(&index.plan.spec), subnet.max_addresses_per_node());
+    let subnet = index.scenario.layout.full_subnet_named_in(&problem.cluster_violation.as_ref()?.message)?;
+    let (used, each) = (subnet.addresses_used_at_start(&index.scenario.spec), subnet.max_addresses_per_node());
     Some(format!(
         "The existing nodes take {used} of the {} addresses of subnet {}, and another node takes up to {each}.",
         subnet.addresses, subnet.name
@@ -210,11 +211,11 @@ fn describe_longest_startup_wait(index: &ScenarioIndex<'_>, app: AppId, downtime
 
 /// The callers whose requests failed, and the backends that were reached through the workload.
 fn affected_workloads(index: &ScenarioIndex<'_>, app: AppId, problem: &Problem) -> Vec<String> {
-    let groups = problem.evidence.client_groups_at_risk.iter().map(|group| &index.plan.spec.groups[*group]);
+    let groups = problem.evidence.client_groups_at_risk.iter().map(|group| &index.scenario.spec.groups[*group]);
     let others = groups.flat_map(|group| match group.place {
         ClientPlacement::App(caller) => [Some(group.app), Some(caller)],
         ClientPlacement::Pool(_) | ClientPlacement::Outside => [Some(group.app), None],
     });
     let others = others.flatten().filter(|other| *other != app).collect_set();
-    others.into_iter().map(|other| index.plan.workload_object_name(other).qualified()).collect_vec()
+    others.into_iter().map(|other| index.scenario.workload_object_name(other).qualified()).collect_vec()
 }

@@ -86,36 +86,36 @@ pub struct OriginalFailure {
 const TRACE_LINES_BEFORE_VIOLATION: usize = 12;
 const TRACE_LINES_AFTER_VIOLATION: usize = 3;
 
-/// Builds the counterexample for the failing run `witness`, and minimizes it if `minimize` is set and time allows.
+/// Builds the counterexample for the failing run `failing_run`, and minimizes it if `minimize` is set and time allows.
 /// `original` is the user's scenario. `adjusted` is a copy with the pass criteria that the failing run was held to.
 pub(in crate::prove) fn build_counterexample(
     original: &Scenario,
     mut adjusted: Scenario,
     classifier: Option<&HarmClassifier>,
-    witness: &RefutingRun,
+    failing_run: &RefutingRun,
     minimize: bool,
     runner: &BatchRunner<'_, '_>,
 ) -> Result<Counterexample, SearchFailure> {
     let (stop, is_out_of_time) = (runner.stop_flag(), runner.timeout_callback());
-    if let (Some(classifier), Some(cost)) = (classifier, &witness.ordinary) {
-        let at_risk = (witness.law == laws::NO_EXPOSURE).then_some(Span::nanos(witness.exposed_ns));
+    if let (Some(classifier), Some(cost)) = (classifier, &failing_run.ordinary) {
+        let at_risk = (failing_run.law == laws::NO_EXPOSURE).then_some(Span::nanos(failing_run.exposed_ns));
         adjusted.objective = classifier.counterexample_objective(cost, at_risk);
     }
-    let plan = &adjusted;
-    let table = with_faults(plan, &witness.faults);
-    let scenario_faults = plan.table.get("fault").map_or(0, |faults| match &faults.kind {
+    let scenario = &adjusted;
+    let table = with_faults(scenario, &failing_run.faults);
+    let scenario_faults = scenario.table.get("fault").map_or(0, |faults| match &faults.kind {
         crate::config::ValueKind::Array(items) => items.len(),
         _ => 0,
     });
     let run = FailingRun {
-        name: &plan.name,
-        extensions: &plan.own,
-        seed: witness.seed,
-        invariant: &witness.law,
+        name: &scenario.name,
+        extensions: &scenario.own,
+        seed: failing_run.seed,
+        invariant: &failing_run.law,
         scenario_faults,
     };
     let mut minimizer = Minimizer::new(run, table, classifier, pass_criteria_table(original), stop);
-    let mut finished = replay_with_trace(&minimizer, witness, stop, is_out_of_time)?;
+    let mut finished = replay_with_trace(&minimizer, failing_run, stop, is_out_of_time)?;
     let chain = minimizer.record_original_run(&finished);
     // `chain` is `None` if the replayed run no longer violates the invariant. That should never happen, and would leave
     // nothing to minimize.
@@ -126,25 +126,25 @@ pub(in crate::prove) fn build_counterexample(
         }
     }
     if !minimizer.applied_steps.is_empty() {
-        finished = replay_with_trace(&minimizer, witness, stop, is_out_of_time)?;
+        finished = replay_with_trace(&minimizer, failing_run, stop, is_out_of_time)?;
     }
     let plans_own = OriginalFailure {
-        seed: witness.seed,
-        faults: witness.faults.iter().map(format_fault_keys).collect_vec(),
-        message: witness.message.clone(),
+        seed: failing_run.seed,
+        faults: failing_run.faults.iter().map(format_fault_keys).collect_vec(),
+        message: failing_run.message.clone(),
         chain: chain.unwrap_or_default(),
-        ordinary_s: witness.ordinary.as_ref().filter(|cost| !cost.lasts).map(|cost| cost.exposed as f64 / 1e9),
+        ordinary_s: failing_run.ordinary.as_ref().filter(|cost| !cost.lasts).map(|cost| cost.exposed as f64 / 1e9),
     };
-    assemble_counterexample(plan, &minimizer, &finished, witness, plans_own)
+    assemble_counterexample(scenario, &minimizer, &finished, failing_run, plans_own)
 }
 
 /// The scenario's TOML table with these faults appended and its pass criteria (`[objective]`) written out.
-pub fn with_faults(plan: &Scenario, faults: &[FaultKeys]) -> Table {
-    let mut table = plan.table.clone();
+pub fn with_faults(scenario: &Scenario, faults: &[FaultKeys]) -> Table {
+    let mut table = scenario.table.clone();
     // Remove the scenario's list of assumed values, so that a replay uses those values without testing alternatives.
     edit::remove_value_at_path(&mut table, &edit::key_path(&[crate::scenario::assumed::ASSUMED_TABLE_KEY]));
-    edit::set_key(&mut table, "name", edit::string_value(&plan.name));
-    edit::set_key(&mut table, "objective", pass_criteria_table(plan));
+    edit::set_key(&mut table, "name", edit::string_value(&scenario.name));
+    edit::set_key(&mut table, "objective", pass_criteria_table(scenario));
     let mut all: Vec<Value> = match table.get("fault").map(|value| &value.kind) {
         Some(crate::config::ValueKind::Array(items)) => items.clone(),
         Some(_) | None => Vec::new(),
@@ -157,8 +157,8 @@ pub fn with_faults(plan: &Scenario, faults: &[FaultKeys]) -> Table {
 }
 
 /// A scenario's pass criteria (`[objective]`) as a TOML table.
-fn pass_criteria_table(plan: &Scenario) -> Value {
-    let objective = &plan.objective;
+fn pass_criteria_table(scenario: &Scenario) -> Value {
+    let objective = &scenario.objective;
     let any = || edit::string_value("any");
     let count = |most: Option<u64>| most.map_or_else(any, |most| edit::integer_value(most as i64));
     let span = |most: Option<Span>| most.map_or_else(any, |most| edit::string_value(&most.to_string()));
@@ -176,22 +176,26 @@ fn pass_criteria_table(plan: &Scenario) -> Value {
         ("completion", edit::string_value(completion)),
         ("laws", edit::array_value(laws)),
     ];
-    keys.extend(plan.max_duration.map(|most| ("max_duration", span(Some(most)))));
+    keys.extend(scenario.max_duration.map(|most| ("max_duration", span(Some(most)))));
     edit::table_value(keys)
 }
 
 /// Replays the current counterexample with a trace. Completes even if the time budget has run out.
 fn replay_with_trace(
     minimizer: &Minimizer<'_>,
-    witness: &RefutingRun,
+    failing_run: &RefutingRun,
     stop: &AtomicBool,
     is_out_of_time: &dyn Fn() -> bool,
 ) -> Result<FinishedRun, SearchFailure> {
-    let plan =
-        minimizer.parse_scenario(&minimizer.table).map_err(|refused| replay_error(witness, refused.to_string()))?;
+    let scenario =
+        minimizer.parse_scenario(&minimizer.table).map_err(|refused| replay_error(failing_run, refused.to_string()))?;
     let run = |stop| {
-        let watch = RunOptions { trace: true, stop, ..RunOptions::default() };
-        catch_run_failure(witness.seed, || witness.faults.clone(), || sim::run(&plan, witness.seed, watch))
+        let run_options = RunOptions { trace: true, stop, ..RunOptions::default() };
+        catch_run_failure(
+            failing_run.seed,
+            || failing_run.faults.clone(),
+            || sim::run(&scenario, failing_run.seed, run_options),
+        )
     };
     match run(Some(stop)) {
         Err(SearchFailure::Stopped) if is_out_of_time() => run(None),
@@ -199,28 +203,28 @@ fn replay_with_trace(
     }
 }
 
-fn replay_error(witness: &RefutingRun, why: String) -> SearchFailure {
-    SearchFailure::Broken { why, seed: witness.seed, faults: witness.faults.clone(), never_healthy: false }
+fn replay_error(failing_run: &RefutingRun, why: String) -> SearchFailure {
+    SearchFailure::Broken { why, seed: failing_run.seed, faults: failing_run.faults.clone(), never_healthy: false }
 }
 
 fn assemble_counterexample(
-    plan: &Scenario,
+    scenario: &Scenario,
     minimizer: &Minimizer<'_>,
     finished: &FinishedRun,
-    witness: &RefutingRun,
+    failing_run: &RefutingRun,
     original_failure: OriginalFailure,
 ) -> Result<Counterexample, SearchFailure> {
-    let reason = finished.outcome.reasons.iter().find(|reason| reason.law == witness.law);
+    let reason = finished.outcome.reasons.iter().find(|reason| reason.law == failing_run.law);
     let Some(reason) = reason else {
         let what = "a run resumed from a snapshot differs from the same run replayed from the start";
-        let why = format!("{what} (digests {} and {})", witness.digest, finished.outcome.digest);
-        return Err(replay_error(witness, why));
+        let why = format!("{what} (digests {} and {})", failing_run.digest, finished.outcome.digest);
+        return Err(replay_error(failing_run, why));
     };
     let chain = explain::reason(finished, reason);
-    let about = format!("{} (scenario {})", reason.message, plan.name);
+    let about = format!("{} (scenario {})", reason.message, scenario.name);
     Ok(Counterexample {
         scenario: scenario_file_text(&about, minimizer),
-        seed: witness.seed,
+        seed: failing_run.seed,
         faults: minimizer.injected_fault_count(),
         law: reason.law.clone(),
         at_s: reason.at_s,

@@ -63,8 +63,7 @@ pub(crate) struct Minimizer<'s> {
     pub(super) run_count: u64,
     event_count: u64,
     pub(super) applied_steps: Vec<String>,
-    /// How many entries were removed from `applied_steps` by merging them with an earlier entry for the same scenario
-    /// key.
+    /// How many entries of `applied_steps` were merged into an earlier entry for the same scenario key.
     merged_step_count: usize,
     /// The most common cause of lost requests in the original failing run, if it lost any.
     main_loss_cause: Option<String>,
@@ -168,35 +167,35 @@ impl<'s> Minimizer<'s> {
 
     /// Whether the smaller scenario's causal chain starts and ends like that of the original failing run.
     fn has_same_causal_chain(&mut self, table: &Table) -> Result<bool, SearchFailure> {
-        let Ok(plan) = self.parse_scenario(table) else { return Ok(false) };
-        let finished = run_seed(&plan, self.original.seed, true, self.stop)?;
+        let Ok(scenario) = self.parse_scenario(table) else { return Ok(false) };
+        let finished = run_seed(&scenario, self.original.seed, true, self.stop)?;
         self.event_count += finished.outcome.events;
         Ok(normalized_causal_chain_ends(&self.causal_chain(&finished)) == self.causal_chain_ends)
     }
 
     /// Whether the scenario in `table` passes the fault-free criteria once the injected faults are removed from it.
     fn holds_without_faults(&mut self, table: &Table) -> Result<bool, SearchFailure> {
-        let mut calm = table.clone();
+        let mut fault_free = table.clone();
         for fault in edit::child_paths(table, &key_path(&["fault"])).iter().skip(self.original.scenario_faults).rev() {
-            edit::remove_value_at_path(&mut calm, fault);
+            edit::remove_value_at_path(&mut fault_free, fault);
         }
-        edit::set_key(&mut calm, "objective", self.fault_free_objective.clone());
-        Ok(self.simulate_smaller(&calm)?.is_some_and(|outcome| outcome.verdict == Verdict::Holds))
+        edit::set_key(&mut fault_free, "objective", self.fault_free_objective.clone());
+        Ok(self.simulate_smaller(&fault_free)?.is_some_and(|outcome| outcome.verdict == Verdict::Holds))
     }
 
     /// Whether the smaller scenario's run still violates the invariant after discounting the harm that the same faults
     /// do without an upgrade.
     fn is_worse_than_faults_alone(&self, table: &Table, outcome: &Outcome) -> Result<bool, SearchFailure> {
-        let (Some(classifier), Ok(plan)) = (self.classifier, self.parse_scenario(table)) else { return Ok(true) };
+        let (Some(classifier), Ok(scenario)) = (self.classifier, self.parse_scenario(table)) else { return Ok(true) };
         let injected = |index: usize| {
             let injection = outcome.impact.fault_injections.iter().find(|(fault, _)| fault.index() == index);
             injection.map_or(Time::ZERO, |(_, at)| *at)
         };
-        let own = self.original.scenario_faults + plan.runbook().map_or(0, |runbook| runbook.faults.len());
+        let own = self.original.scenario_faults + scenario.runbook().map_or(0, |runbook| runbook.faults.len());
         let faults =
-            plan.faults.iter().enumerate().skip(own).map(|(index, fault)| (fault, injected(index))).collect_vec();
+            scenario.faults.iter().enumerate().skip(own).map(|(index, fault)| (fault, injected(index))).collect_vec();
         let mut outcome = outcome.clone();
-        let classifier = classifier.for_minimized_scenario(&plan);
+        let classifier = classifier.for_minimized_scenario(&scenario);
         catch_run_failure(self.original.seed, Vec::new, || classifier.classify(&mut outcome, &faults, self.stop))?;
         Ok(self.violates_target_invariant(&outcome))
     }
@@ -215,8 +214,8 @@ impl<'s> Minimizer<'s> {
             return Err(SearchFailure::Stopped);
         }
         self.run_count += 1;
-        let Ok(plan) = self.parse_scenario(table) else { return Ok(None) };
-        match run_seed(&plan, self.original.seed, false, self.stop) {
+        let Ok(scenario) = self.parse_scenario(table) else { return Ok(None) };
+        match run_seed(&scenario, self.original.seed, false, self.stop) {
             Ok(finished) => {
                 self.event_count += finished.outcome.events;
                 Ok(Some(finished.outcome))
@@ -324,7 +323,6 @@ impl<'s> Minimizer<'s> {
         Ok(())
     }
 
-    /// The table paths of the faults that the proof injected.
     fn injected_fault_paths(&self) -> Vec<Vec<PathSegment>> {
         edit::child_paths(&self.table, &key_path(&["fault"])).split_off(self.original.scenario_faults)
     }
@@ -380,8 +378,7 @@ impl<'s> Minimizer<'s> {
         for app in edit::child_paths(&self.table, &key_path(&["app"])) {
             self.try_lower_count(&[app, key_path(&["replicas"])].concat())?;
         }
-        // Keep the number of control-plane nodes if the violation is a loss of etcd quorum, which depends on that
-        // number.
+        // Keep the number of control-plane nodes if the violation is a loss of etcd quorum, which depends on it.
         if self.original.invariant != laws::ETCD_QUORUM {
             self.try_lower_count(&key_path(&["cluster", "control_plane", "replicas"]))?;
         }
@@ -519,10 +516,11 @@ at = "workers-1:gate"
         let found = sim::run(&minimizer.parse_scenario(&table).expect("it is valid"), 1, RunOptions::default())
             .expect("it runs");
         assert!(minimizer.record_original_run(&found).is_some());
-        let mut calm = table.clone();
-        edit::remove_value_at_path(&mut calm, &key_path(&["fault"]));
+        let mut fault_free = table.clone();
+        edit::remove_value_at_path(&mut fault_free, &key_path(&["fault"]));
         let with = minimizer.simulate_smaller(&table).expect("it runs").and_then(|outcome| main_loss_cause(&outcome));
-        let without = minimizer.simulate_smaller(&calm).expect("it runs").and_then(|outcome| main_loss_cause(&outcome));
+        let without =
+            minimizer.simulate_smaller(&fault_free).expect("it runs").and_then(|outcome| main_loss_cause(&outcome));
         assert!(without.is_some() && with != without, "with {with:?}, without {without:?}");
         assert!(!minimizer.needs_every_fault(&table).expect("it runs"));
     }

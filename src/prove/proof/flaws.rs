@@ -1,5 +1,4 @@
-//! Finds the cause of each flaw (avoidable harm from a fault) from the findings of its worst run, and tests the remedy
-//! for that cause.
+//! Finds the cause of each flaw (avoidable harm from a fault) in its worst run, and tests the remedy for that cause.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
@@ -35,19 +34,19 @@ const QUICK_PROOF_SEEDS: u64 = 8;
 /// Diagnoses the flaws (avoidable harm from faults). The result has one entry per flaw, which is `None` if the flaw's
 /// run was not replayed.
 pub(crate) fn diagnose_each_fault_harm(
-    plan: &Scenario,
-    request: &ProveOptions,
+    scenario: &Scenario,
+    options: &ProveOptions,
     flaws: &[Risk],
     stop: Option<&AtomicBool>,
 ) -> Result<Vec<Option<Problem>>, sim::RunError> {
-    let (index, run_options) = (ScenarioIndex::new(plan), RunOptions { stop, ..RunOptions::default() });
+    let (index, run_options) = (ScenarioIndex::new(scenario), RunOptions { stop, ..RunOptions::default() });
     let mut replayed = BTreeMap::new();
     let mut all = Vec::new();
     for flaw in flaws {
         let run = (flaw.example.seed, &flaw.example.faults);
         if replayed.len() < MAX_RUNS_TO_DIAGNOSE_FAULTS && !replayed.contains_key(&run) {
-            let table = with_faults(&with_objective_for(plan, request, flaw.faults, &[]), run.1);
-            let problems = match scenario::from_table(&plan.name, table, &plan.own) {
+            let table = with_faults(&with_objective_for(scenario, options, flaw.faults, &[]), run.1);
+            let problems = match scenario::from_table(&scenario.name, table, &scenario.own) {
                 Ok(faulty) => diagnose_problems(&index, &sim::run(&faulty, run.0, run_options)?.outcome),
                 Err(_) => Vec::new(),
             };
@@ -76,9 +75,9 @@ fn problem_behind_fault_harm(flaw: &Risk, problems: &[Problem], index: &Scenario
         || problems.iter().filter(|it| it.subject.workload().is_some()).max_by_key(|it| it.evidence.time_at_risk);
     let mut problem = problems.iter().find(is_named).or_else(worst)?.clone();
     let has = |causes: &[Cause]| problem.causes.iter().any(|cause| causes.contains(cause));
-    // If the fault hits a control-plane node, which runs none of the workload's pods, then running pods can only have
-    // become NotReady because their kubelets lost the API server.
-    let avoids_control_plane = |app| !index.plan.layout.node_group_allows_workload(&index.plan.spec, app, None);
+    // A fault on a control-plane node that hosts none of the workload's pods leaves those pods running. They can then
+    // only have become NotReady because their kubelets lost the API server.
+    let avoids_control_plane = |app| !index.scenario.layout.node_group_allows_workload(&index.scenario.spec, app, None);
     let kubelets_lost_api = flaw.control_plane
         && problem.evidence.downtime.as_ref().is_some_and(WorkloadDowntime::pod_was_only_unready)
         && problem.subject.workload().is_some_and(avoids_control_plane);
@@ -104,19 +103,19 @@ fn problem_behind_fault_harm(flaw: &Risk, problems: &[Problem], index: &Scenario
     Some(problem)
 }
 
-/// Adds the cause to each flaw (avoidable harm from a fault) of a proof and, if `work` is given, a tested fix to the
+/// Adds the cause to each flaw (avoidable harm from a fault) of a proof and, if `exec` is given, a tested fix to the
 /// worst flaws.
 pub(crate) fn add_causes_and_fixes(
-    plan: &Scenario,
-    request: &ProveOptions,
+    scenario: &Scenario,
+    options: &ProveOptions,
     flaws: &mut [Risk],
     problems: &[Option<Problem>],
-    work: Option<&ExecOptions<'_>>,
+    exec: Option<&ExecOptions<'_>>,
 ) -> Result<(), SearchFailure> {
-    let mut tester = work.map(|work| FixTester {
-        scenario: plan,
-        proof_options: request,
-        execution_options: work,
+    let mut tester = exec.map(|exec| FixTester {
+        scenario,
+        proof_options: options,
+        execution_options: exec,
         remaining_risks_by_fix: BTreeMap::new(),
         quorum_fix: None,
     });
@@ -130,7 +129,7 @@ pub(crate) fn add_causes_and_fixes(
             None => None,
         };
         let remedy =
-            || ScenarioIndex::new(plan).remedy_for_causes(problem.subject.workload(), &problem.causes).summary();
+            || ScenarioIndex::new(scenario).remedy_for_causes(problem.subject.workload(), &problem.causes).summary();
         let description = || problem.runbook.as_ref().and_then(|blame| blame.fix.clone()).unwrap_or_else(remedy);
         flaw.fix = fix.or_else(|| Some(FlawFix { description: description(), set: Vec::new(), tested: false }));
     }
@@ -173,11 +172,11 @@ impl FixTester<'_, '_> {
             changes.retain(|old| step.iter().all(|new| new.path() != old.path()));
             changes.extend(step);
             let set = changes.iter().map(SettingChange::set_argument).collect_vec();
-            let Ok(plan) = scenario::parse_with(&self.scenario.name, &document, (&set, None), &self.scenario.own)
+            let Ok(scenario) = scenario::parse_with(&self.scenario.name, &document, (&set, None), &self.scenario.own)
             else {
                 break;
             };
-            changed = plan;
+            changed = scenario;
             let key = FixProofCacheKey {
                 set_arguments: set.clone(),
                 fault_kind: kind.entry.name,
@@ -189,11 +188,11 @@ impl FixTester<'_, '_> {
                     break;
                 }
                 (self.execution_options.progress)(progress::FIX_TEST_PROGRESS_LABEL, tested as u64, 0);
-                let ask = match flaw.needs_sampling {
+                let options = match flaw.needs_sampling {
                     true => ProveOptions { kinds: vec![kind], ..self.proof_options.for_nested_search() },
                     false => ProveOptions { laws: self.proof_options.laws.clone(), ..quick_proof_options(vec![kind]) },
                 };
-                let found = match run_nested_fault_search(&changed, &ask, self.execution_options) {
+                let found = match run_nested_fault_search(&changed, &options, self.execution_options) {
                     Err(SearchFailure::Broken { never_healthy: true, .. }) => None,
                     proof => Some(proof?).filter(tested_all_single_faults).map(|proof| proof.risks.flaws),
                 };
@@ -219,9 +218,9 @@ impl FixTester<'_, '_> {
 }
 
 /// The fault kind in the worst run of a flaw (avoidable harm from a fault).
-pub(crate) fn fault_kind_of_worst_run(flaw: &Risk, request: &ProveOptions) -> Option<&'static FaultEntry> {
+pub(crate) fn fault_kind_of_worst_run(flaw: &Risk, options: &ProveOptions) -> Option<&'static FaultEntry> {
     let (_, name) = flaw.example.faults.first()?.iter().find(|(key, _)| key == "kind")?;
-    request.kinds.iter().copied().find(|kind| kind.entry.name == name.trim_matches('"'))
+    options.kinds.iter().copied().find(|kind| kind.entry.name == name.trim_matches('"'))
 }
 
 /// Options for a quick search that injects these fault kinds systematically and samples only a few seeds.
@@ -237,22 +236,23 @@ fn tested_all_single_faults(proof: &Proof) -> bool {
 /// Searches seeds and faults only to find avoidable harm, as part of a larger search. Reports no progress, stores no
 /// results, builds no counterexample and does not measure when faults do harm.
 pub(crate) fn run_nested_fault_search(
-    plan: &Scenario,
-    request: &ProveOptions,
+    scenario: &Scenario,
+    options: &ProveOptions,
     outer: &ExecOptions<'_>,
 ) -> Result<Proof, SearchFailure> {
     let ExecOptions { jobs, stop, over, .. } = *outer;
-    let mut work = ExecOptions { jobs, progress: &|_, _, _| {}, stop, over, journal: &mut NoJournal };
-    search_for_violation(plan, request, SearchMode::to_depth(FaultAnalysisDepth::ClassifyHarm), &mut work)
+    let mut exec = ExecOptions { jobs, progress: &|_, _, _| {}, stop, over, journal: &mut NoJournal };
+    search_for_violation(scenario, options, SearchMode::to_depth(FaultAnalysisDepth::ClassifyHarm), &mut exec)
 }
 
 /// The problems behind the flaws (avoidable harm from faults) of a proof.
 pub(crate) fn diagnose_fault_harms(
-    plan: &Scenario,
-    request: &ProveOptions,
+    scenario: &Scenario,
+    options: &ProveOptions,
     proof: &Proof,
     stop: &AtomicBool,
 ) -> Result<Vec<Problem>, SearchFailure> {
-    let all = catch_enumerated_run_failure(|| diagnose_each_fault_harm(plan, request, &proof.risks.flaws, Some(stop)))?;
+    let all =
+        catch_enumerated_run_failure(|| diagnose_each_fault_harm(scenario, options, &proof.risks.flaws, Some(stop)))?;
     Ok(all.into_iter().flatten().collect_vec())
 }

@@ -46,8 +46,8 @@ impl SearchVersion {
 ///
 /// # Errors
 /// Fails if a run cannot be completed.
-pub fn prove(plan: &Scenario, ask: &ProveOptions, work: &mut ExecOptions<'_>) -> Result<Proof, SearchFailure> {
-    prove_within(plan, ask, SearchOptions::default(), work)
+pub fn prove(scenario: &Scenario, options: &ProveOptions, exec: &mut ExecOptions<'_>) -> Result<Proof, SearchFailure> {
+    prove_within(scenario, options, SearchOptions::default(), exec)
 }
 
 /// Searches seeds and faults like [`prove`], with options for coverage, early termination and sharding.
@@ -55,58 +55,59 @@ pub fn prove(plan: &Scenario, ask: &ProveOptions, work: &mut ExecOptions<'_>) ->
 /// # Errors
 /// Fails if a run cannot be completed.
 pub fn prove_within(
-    plan: &Scenario,
-    ask: &ProveOptions,
-    manner: SearchOptions,
-    work: &mut ExecOptions<'_>,
+    scenario: &Scenario,
+    options: &ProveOptions,
+    search_options: SearchOptions,
+    exec: &mut ExecOptions<'_>,
 ) -> Result<Proof, SearchFailure> {
-    prove_with_screening(plan, ask, manner, FaultSampleScreening::Disabled, work)
+    prove_with_screening(scenario, options, search_options, FaultSampleScreening::Disabled, exec)
 }
 
 /// Searches seeds and faults like [`prove_within`]. If `screening` allows it, a large cluster is first tested with a
 /// sample of single faults, and the search ends if one of them makes the upgrade fail.
 pub(crate) fn prove_with_screening(
-    plan: &Scenario,
-    request: &ProveOptions,
-    search_mode: SearchOptions,
+    scenario: &Scenario,
+    options: &ProveOptions,
+    search_options: SearchOptions,
     screening: FaultSampleScreening,
-    work: &mut ExecOptions<'_>,
+    exec: &mut ExecOptions<'_>,
 ) -> Result<Proof, SearchFailure> {
-    prove_in_mode(plan, request, SearchMode { options: search_mode, screening, depth: FaultAnalysisDepth::Fixes }, work)
+    let mode = SearchMode { options: search_options, screening, depth: FaultAnalysisDepth::Fixes };
+    prove_in_mode(scenario, options, mode, exec)
 }
 
 /// Searches seeds and faults like [`prove`], with the same verdict, but builds no counterexample.
 pub(crate) fn prove_without_counterexample(
-    plan: &Scenario,
+    scenario: &Scenario,
     options: &ProveOptions,
-    work: &mut ExecOptions<'_>,
+    exec: &mut ExecOptions<'_>,
 ) -> Result<Proof, SearchFailure> {
-    prove_in_mode(plan, options, SearchMode::to_depth(FaultAnalysisDepth::ClassifyHarm), work)
+    prove_in_mode(scenario, options, SearchMode::to_depth(FaultAnalysisDepth::ClassifyHarm), exec)
 }
 
 /// Searches seeds and faults like [`prove`], with the coverage and the depth of analysis that `mode` selects.
 pub(in crate::prove) fn prove_in_mode(
-    plan: &Scenario,
-    request: &ProveOptions,
+    scenario: &Scenario,
+    options: &ProveOptions,
     mode: SearchMode,
-    work: &mut ExecOptions<'_>,
+    exec: &mut ExecOptions<'_>,
 ) -> Result<Proof, SearchFailure> {
-    let (stop, over) = (work.stop, work.over);
-    let without_faults = |plan: &Scenario| with_objective_for(plan, request, 0, &[]);
+    let (stop, over) = (exec.stop, exec.over);
+    let without_faults = |scenario: &Scenario| with_objective_for(scenario, options, 0, &[]);
     let review = review_assumptions_even_if_out_of_time(stop, over, |stop| {
-        AssumptionReview::new(&without_faults(plan), ENUMERATED_SEED, stop)
+        AssumptionReview::new(&without_faults(scenario), ENUMERATED_SEED, stop)
     })?;
-    let basis = review.scenario_to_simulate(plan);
-    let mut proof = search_for_violation(&basis, request, mode, work)?;
+    let effective = review.scenario_to_simulate(scenario);
+    let mut proof = search_for_violation(&effective, options, mode, exec)?;
     // A shard runs only part of the search and has no verdict, so there is nothing to test the assumed values against.
     if mode.options.part.is_some() {
         return Ok(proof);
     }
     let simulated = proof.verdict;
     proof.caveats = review_assumptions_even_if_out_of_time(stop, over, |stop| {
-        review.caveats(&without_faults(&basis), simulated, ProgressAndCancellation::new(stop, work.progress))
+        review.caveats(&without_faults(&effective), simulated, ProgressAndCancellation::new(stop, exec.progress))
     })?;
-    proof.existing_problems = sim::pre_upgrade_problems(&basis, ENUMERATED_SEED);
+    proof.existing_problems = sim::pre_upgrade_problems(&effective, ENUMERATED_SEED);
     proof.verdict = proof.caveats.caveat_adjusted_verdict(simulated);
     if let (Verdict::Holds, Some(objection)) = (simulated, proof.caveats.objection()) {
         proof.finding = objection;
@@ -114,21 +115,23 @@ pub(in crate::prove) fn prove_in_mode(
     proof.levels = verdicts_by_fault_count(&proof);
     if let Some(witness) = proof.stages.first().and_then(|stage| stage.tally.first.as_ref()) {
         proof.findings = review_assumptions_even_if_out_of_time(stop, over, |stop| {
-            let (held, watch) = (without_faults(&basis), RunOptions { stop, ..RunOptions::default() });
-            let mut finished = sim::run(&held, witness.seed, watch)?;
-            findings::add_findings(&mut finished, &held, plan, watch)?;
+            let (held, run_options) = (without_faults(&effective), RunOptions { stop, ..RunOptions::default() });
+            let mut finished = sim::run(&held, witness.seed, run_options)?;
+            findings::add_findings(&mut finished, &held, scenario, run_options)?;
             Ok(finished.outcome.findings)
         })?;
     }
-    proof.risks.add_workload_locations(plan);
+    proof.risks.add_workload_locations(scenario);
     let found = &mut proof.risks.flaws;
     let problems = review_assumptions_even_if_out_of_time(stop, over, |stop| {
-        flaws::diagnose_each_fault_harm(&basis, request, found, stop)
+        flaws::diagnose_each_fault_harm(&effective, options, found, stop)
     })?;
     let is_cut_short = mode.options.fail_fast || proof.stopped_after_screening || proof.over_after.is_some();
     let tests_fixes = mode.depth == FaultAnalysisDepth::Fixes && !is_cut_short;
-    match flaws::add_causes_and_fixes(&basis, request, found, &problems, tests_fixes.then_some(&*work)) {
-        Err(SearchFailure::Stopped) if over() => flaws::add_causes_and_fixes(&basis, request, found, &problems, None)?,
+    match flaws::add_causes_and_fixes(&effective, options, found, &problems, tests_fixes.then_some(&*exec)) {
+        Err(SearchFailure::Stopped) if over() => {
+            flaws::add_causes_and_fixes(&effective, options, found, &problems, None)?
+        }
         explained => explained?,
     }
     Ok(proof)
@@ -139,10 +142,10 @@ pub(in crate::prove) fn prove_in_mode(
 fn review_assumptions_even_if_out_of_time<T>(
     stop: &AtomicBool,
     is_out_of_time: &dyn Fn() -> bool,
-    review: impl Fn(Option<&AtomicBool>) -> Result<T, RunError>,
+    run: impl Fn(Option<&AtomicBool>) -> Result<T, RunError>,
 ) -> Result<T, SearchFailure> {
-    match catch_enumerated_run_failure(|| review(Some(stop))) {
-        Err(SearchFailure::Stopped) if is_out_of_time() => catch_enumerated_run_failure(|| review(None)),
+    match catch_enumerated_run_failure(|| run(Some(stop))) {
+        Err(SearchFailure::Stopped) if is_out_of_time() => catch_enumerated_run_failure(|| run(None)),
         result => result,
     }
 }

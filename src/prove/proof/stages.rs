@@ -103,7 +103,7 @@ pub(in crate::prove) fn search_for_violation(
     scenario: &Scenario,
     options: &ProveOptions,
     mode: SearchMode,
-    work: &mut ExecOptions<'_>,
+    exec: &mut ExecOptions<'_>,
 ) -> Result<Proof, SearchFailure> {
     let checks = if options.statics { checks::all(scenario) } else { Vec::new() };
     let setup = |faults| {
@@ -112,7 +112,7 @@ pub(in crate::prove) fn search_for_violation(
     };
     let setups = (1..=options.faults).map(setup).collect_vec();
     let targeted_faults = TargetedFault::excluding_client_nodes(&options.kinds, &scenario.spec);
-    let (stop, is_out_of_time) = (work.stop, work.over);
+    let (stop, is_out_of_time) = (exec.stop, exec.over);
     let mut search = ProofSearch {
         scenario,
         options,
@@ -126,7 +126,7 @@ pub(in crate::prove) fn search_for_violation(
         notable_periods: Vec::new(),
         windows: None,
         no_injection_reason: None,
-        runner: BatchRunner::new(work)?.with_shard(mode.options.part),
+        runner: BatchRunner::new(exec)?.with_shard(mode.options.part),
     };
     search.run()?;
     if mode.depth >= FaultAnalysisDepth::VulnerableWindows {
@@ -147,32 +147,32 @@ pub(in crate::prove) fn search_for_violation(
 
 impl<'a> ProofSearch<'a, '_> {
     fn run(&mut self) -> Result<(), SearchFailure> {
-        let weighs = self.options.faults_per_hour.is_some();
-        let hurries = self.mode.options.fail_fast && self.options.faults > 0 && !weighs;
-        let mut calm = SeedSampler::default();
-        if hurries {
-            self.sample_seeds(&mut calm, 0, INITIAL_FAULT_FREE_SEEDS)?;
-            if !calm.has_failing_seed() && !self.runner.poll_is_out_of_time() {
+        let has_fault_rate = self.options.faults_per_hour.is_some();
+        let is_fail_fast = self.mode.options.fail_fast && self.options.faults > 0 && !has_fault_rate;
+        let mut fault_free = SeedSampler::default();
+        if is_fail_fast {
+            self.sample_seeds(&mut fault_free, 0, INITIAL_FAULT_FREE_SEEDS)?;
+            if !fault_free.has_failing_seed() && !self.runner.poll_is_out_of_time() {
                 self.inject_single_faults()?;
             }
         } else if self.mode.screening == FaultSampleScreening::Allowed
             && self.mode.options == SearchOptions::default()
-            && !weighs
+            && !has_fault_rate
         {
-            self.sample_seeds(&mut calm, 0, INITIAL_FAULT_FREE_SEEDS)?;
-            let is_open = !calm.has_failing_seed() && !self.runner.has_timed_out();
-            if self.options.faults > 0 && is_open && screening::has_many_events(calm.totals()) {
+            self.sample_seeds(&mut fault_free, 0, INITIAL_FAULT_FREE_SEEDS)?;
+            let is_open = !fault_free.has_failing_seed() && !self.runner.has_timed_out();
+            if self.options.faults > 0 && is_open && screening::has_many_events(fault_free.totals()) {
                 self.screen_single_faults()?;
             }
         }
         if !self.is_refuted() {
-            self.sample_seeds(&mut calm, 0, u64::MAX)?;
+            self.sample_seeds(&mut fault_free, 0, u64::MAX)?;
         }
-        self.stages.insert(0, ProofStage::sampled(calm.finish(0), 0, self.options.confidence));
-        if self.is_refuted() && !weighs || self.options.faults == 0 || self.runner.poll_is_out_of_time() {
+        self.stages.insert(0, ProofStage::sampled(fault_free.finish(0), 0, self.options.confidence));
+        if self.is_refuted() && !has_fault_rate || self.options.faults == 0 || self.runner.poll_is_out_of_time() {
             return Ok(());
         }
-        if !hurries {
+        if !is_fail_fast {
             self.inject_single_faults()?;
         }
         if self.no_injection_reason.is_some() {
@@ -182,7 +182,7 @@ impl<'a> ProofSearch<'a, '_> {
             if faults == 2 && !self.is_refuted() {
                 self.inject_fault_pairs()?;
             }
-            if self.is_refuted() && !weighs || self.runner.poll_is_out_of_time() {
+            if self.is_refuted() && !has_fault_rate || self.runner.poll_is_out_of_time() {
                 return Ok(());
             }
             let mut sampling = SeedSampler::default();
@@ -269,7 +269,7 @@ impl<'a> ProofSearch<'a, '_> {
         last_seed: u64,
     ) -> Result<(), SearchFailure> {
         let least = if self.options.faults_per_hour.is_some() { weighing::MIN_SEEDS } else { 0 };
-        let question = SamplingOptions {
+        let stage_options = SamplingOptions {
             simulator: FaultedRunSimulator {
                 scenario: &with_objective_for(self.scenario, self.options, fault_count, &[]),
                 classifier: self.setup_for(fault_count).map(|setup| &setup.classifier),
@@ -281,7 +281,7 @@ impl<'a> ProofSearch<'a, '_> {
             injection_period: self.upgrade_period.unwrap_or_default(),
             seed_count_range: least.min(self.options.seeds)..=self.options.seeds,
         };
-        sampling.run_seeds_until_decided(&question, last_seed, &mut self.runner)
+        sampling.run_seeds_until_decided(&stage_options, last_seed, &mut self.runner)
     }
 
     /// For each violation that single faults have caused, measures for how long during the upgrade a fault causes it.
@@ -295,7 +295,7 @@ impl<'a> ProofSearch<'a, '_> {
         let events = self.stages.iter().fold(0_u64, |events, stage| events.saturating_add(stage.tally.events));
         let per_run = self.stages[0].tally.events / self.stages[0].tally.runs.max(1);
         let stop = self.runner.stop_flag();
-        let question = windows::VulnerableWindowOptions {
+        let stage_options = windows::VulnerableWindowOptions {
             simulator: FaultedRunSimulator { scenario: &setup.scenario, classifier: Some(&setup.classifier), stop },
             targeted_faults: self.targeted_faults,
             known_violations: &self.violations_so_far(),
@@ -303,7 +303,7 @@ impl<'a> ProofSearch<'a, '_> {
             total_runs: events / VULNERABLE_WINDOW_BUDGET_DIVISOR / per_run.max(1),
             max_runs_per_stratum: self.options.seeds,
         };
-        let (windows, tally) = windows::measure_vulnerable_windows(&question, &mut self.runner)?;
+        let (windows, tally) = windows::measure_vulnerable_windows(&stage_options, &mut self.runner)?;
         if tally.refuted > 0 && self.stages.iter().all(|stage| stage.faults != 1 || stage.tally.refuted == 0) {
             let position = self.stages.partition_point(|stage| stage.faults <= 1);
             let aimed = self.targeted_faults.len() as u64;
@@ -381,19 +381,19 @@ impl<'a> ProofSearch<'a, '_> {
     }
 
     fn into_proof(self, checks: Vec<StaticFinding>, counterexample: Option<Counterexample>) -> Proof {
-        let (plan, ask) = (self.scenario, self.options);
+        let (scenario, options) = (self.scenario, self.options);
         let undecided = self.undecided_reasons();
         let verdict = match (self.is_refuted(), undecided.is_empty()) {
             (true, _) => Verdict::Refuted,
             (false, true) => Verdict::Holds,
             (false, false) => Verdict::Undecided,
         };
-        let objectives = (0..=ask.faults).map(|faults| PassCriteria {
+        let objectives = (0..=options.faults).map(|faults| PassCriteria {
             faults,
-            own: faults == 0 || plan.objective_with_faults.iter().any(|(number, _)| *number <= faults),
+            own: faults == 0 || scenario.objective_with_faults.iter().any(|(number, _)| *number <= faults),
             says: describe_pass_criteria(
-                &with_objective_for(plan, ask, faults, &[]),
-                faults > 0 && !scenario_limits_time_at_risk(plan, faults),
+                &with_objective_for(scenario, options, faults, &[]),
+                faults > 0 && !scenario_limits_time_at_risk(scenario, faults),
             ),
         });
         let (weighed, risks) = (self.failure_probability(), self.fault_risks());
@@ -402,17 +402,17 @@ impl<'a> ProofSearch<'a, '_> {
         for stage in &self.stages {
             digest.update(stage.tally.digest.as_bytes());
         }
-        let without_target = ask.kinds.iter().filter(|kind| self.targets_of(kind).is_empty());
+        let without_target = options.kinds.iter().filter(|kind| self.targets_of(kind).is_empty());
         let without_target = without_target.map(|kind| kind.entry.name).collect_vec();
-        let outage = outage::terms(plan);
+        let outage = outage::terms(scenario);
         Proof {
             schema: 1,
-            scenario: ScenarioId { name: plan.name.clone(), hash: plan.hash.clone() },
+            scenario: ScenarioId { name: scenario.name.clone(), hash: scenario.hash.clone() },
             model_version: MODEL_VERSION.to_owned(),
             samplers: sampler_fingerprint(),
-            strategy: plan.strategy.name().to_owned(),
+            strategy: scenario.strategy.name().to_owned(),
             verdict,
-            finding: summary_sentence(verdict, plan, ask, &self.stages, counterexample.as_ref(), &risks),
+            finding: summary_sentence(verdict, scenario, options, &self.stages, counterexample.as_ref(), &risks),
             levels: Vec::new(),
             findings: Vec::new(),
             risks,
@@ -421,7 +421,7 @@ impl<'a> ProofSearch<'a, '_> {
             undecided: if verdict == Verdict::Undecided { undecided } else { Vec::new() },
             caveats: Caveats::default(),
             existing_problems: Vec::new(),
-            scope: Scope { without_target, ..Scope::new(ask, self.mode.options) },
+            scope: Scope { without_target, ..Scope::new(options, self.mode.options) },
             objectives: objectives.collect_vec(),
             outage_s: outage::sum(&outage).as_secs_f64(),
             outage,

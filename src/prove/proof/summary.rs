@@ -17,21 +17,21 @@ use crate::sim::outcome::Verdict;
 const MAX_ALWAYS_LISTED_FAULT_COUNT: u32 = 2;
 
 /// A hint for each fault in the scenario that was never injected, because a passing verdict does not cover it.
-pub(super) fn unfired_fault_hints(plan: &Scenario, stop: &AtomicBool) -> Result<Vec<String>, SearchFailure> {
-    let told = |fault: &String| {
+pub(super) fn unfired_fault_hints(scenario: &Scenario, stop: &AtomicBool) -> Result<Vec<String>, SearchFailure> {
+    let describe = |fault: &String| {
         format!(
             "With seed {ENUMERATED_SEED}, this fault in the scenario was never injected: {fault}. Set its `at` to a \
              time or phase that occurs in the upgrade's timeline."
         )
     };
-    Ok(run_seed(plan, ENUMERATED_SEED, false, stop)?.outcome.never_struck.iter().map(told).collect_vec())
+    Ok(run_seed(scenario, ENUMERATED_SEED, false, stop)?.outcome.never_struck.iter().map(describe).collect_vec())
 }
 
 /// Summarizes the result of a proof (a search over seeds and faults) in one sentence.
 pub(super) fn summary_sentence(
     verdict: Verdict,
-    plan: &Scenario,
-    request: &ProveOptions,
+    scenario: &Scenario,
+    options: &ProveOptions,
     stages: &[ProofStage],
     counterexample: Option<&Counterexample>,
     risks: &Risks,
@@ -40,25 +40,25 @@ pub(super) fn summary_sentence(
     match (verdict, counterexample) {
         (Verdict::Refuted, Some(found)) => {
             let with = match found.faults {
-                0 if plan.faults.is_empty() => "with no fault injected".to_owned(),
+                0 if scenario.faults.is_empty() => "with no fault injected".to_owned(),
                 0 => "with only the scenario's own faults".to_owned(),
                 n => format!("with {} injected", count_phrase(n as u32, "fault")),
             };
             format!("{with}, {}", found.plans_own.message)
         }
         (Verdict::Refuted, None) => "at least one run violates an invariant".to_owned(),
-        (Verdict::Holds, _) if request.faults == 0 => {
+        (Verdict::Holds, _) if options.faults == 0 => {
             format!("no invariant was violated in {runs} runs without injected faults")
         }
         (Verdict::Holds, _) if !risks.residual_risks.is_empty() => format!(
             "no flaw was found in {runs} runs with up to {}, but {}",
-            count_phrase(request.faults, "injected fault"),
+            count_phrase(options.faults, "injected fault"),
             count_phrase(risks.residual_risks.len() as u32, "residual risk")
         ),
         (Verdict::Holds, _) => {
             format!(
                 "no invariant was violated in {runs} runs with up to {}",
-                count_phrase(request.faults, "injected fault")
+                count_phrase(options.faults, "injected fault")
             )
         }
         (Verdict::Undecided, _) => format!("no verdict after {runs} runs"),

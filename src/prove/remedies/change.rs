@@ -29,7 +29,6 @@ impl SettingChange {
         format!("{}.{}", self.table, self.setting.key)
     }
 
-    /// The change as the argument of `--set`.
     pub(crate) fn set_argument(&self) -> String {
         format!("{}={}", self.path(), self.value)
     }

@@ -125,7 +125,7 @@ impl ScenarioIndex<'_> {
 
     /// Raises the control plane to this many nodes. `None` if it has that many already or is managed.
     pub(super) fn control_plane_size_change(&self, nodes: u32) -> Option<SettingChange> {
-        let (plane, summary) = (&self.plan.spec.control_plane, format!("{nodes} control-plane nodes"));
+        let (plane, summary) = (&self.scenario.spec.control_plane, format!("{nodes} control-plane nodes"));
         (plane.replicas < nodes && !plane.managed)
             .then(|| change::CONTROL_PLANE_NODES_SETTING.change_to("cluster", nodes, summary))
     }
@@ -147,14 +147,14 @@ impl ScenarioIndex<'_> {
 
     /// The value to suggest for the strategy setting `key`, as TOML. `None` if it is absent or needs no change.
     fn new_strategy_value_toml(&self, key: &str, suggestion: SuggestedValue) -> Option<String> {
-        let values = &self.plan.strategy.values;
+        let values = &self.scenario.strategy.values;
         let kind = values.entry().settings.iter().find(|setting| setting.key == key)?.kind;
         let count = || match kind {
             SettingKind::IntOrPercent => Some(values.int_or_percent(key)),
             SettingKind::Count { .. } => Some(IntOrPercent::Int(u32::try_from(values.count(key)).unwrap_or(u32::MAX))),
             _ => None,
         };
-        let nodes = self.plan.spec.pools.iter().map(|pool| pool.count).max().unwrap_or_default();
+        let nodes = self.scenario.spec.pools.iter().map(|pool| pool.count).max().unwrap_or_default();
         let span = || matches!(kind, SettingKind::Duration { .. }).then(|| values.span(key));
         let minutes = |seconds: u64| format!("\"{}m\"", seconds / 60);
         match suggestion {
@@ -172,8 +172,9 @@ impl ScenarioIndex<'_> {
 
     /// Adds at least one node to the first pool that allows the workload, enough to fit all pods during a drain.
     pub(crate) fn grow_node_pool_change(&self, app: Option<AppId>) -> Option<SettingChange> {
-        let spec = &self.plan.spec;
-        let allows = |pool| app.is_none_or(|app| self.plan.layout.node_group_allows_workload(spec, app, Some(pool)));
+        let spec = &self.scenario.spec;
+        let allows =
+            |pool| app.is_none_or(|app| self.scenario.layout.node_group_allows_workload(spec, app, Some(pool)));
         let (_, pool) = spec.pools.entries().find(|(id, pool)| (pool.runs_apps || app.is_some()) && allows(*id))?;
         let shortfall = |requested: &dyn Fn(AppId) -> u32, of_node: &dyn Fn(&crate::world::spec::PoolSpec) -> u32| {
             let pods = spec.apps.entries().map(|(id, app)| u64::from(app.replicas) * u64::from(requested(id)));

@@ -30,8 +30,7 @@ pub(super) struct Remedy {
     pub(super) best_practices: Vec<SettingChange>,
     /// Alternative sets of scenario changes to try, in order, if the problem remains. One is kept only if it helps.
     pub(super) alternatives: Vec<Vec<SettingChange>>,
-    /// What the user should do if no scenario change fixes the problem. The text starts in lower case, because it
-    /// follows `fix:`.
+    /// What the user should do if no scenario change fixes the problem. In lower case, because it follows `fix:`.
     pub(super) manual_steps: String,
 }
 
@@ -201,8 +200,7 @@ impl ScenarioIndex<'_> {
 
     /// The remedy for a workload whose pods are all evicted at the same time.
     fn keep_one_pod_ready_remedy(&self, app: AppId, cause: Cause) -> Remedy {
-        // Pods without a scale subresource, such as bare pods, can only be protected by a PDB with an integer
-        // minAvailable.
+        // Only a PDB with an integer minAvailable can protect pods without a scale subresource, such as bare pods.
         if cause == Cause::NoPdb && self.app(app).keeper != PodController::Controller {
             let least = self.app(app).replicas.saturating_sub(1);
             return Remedy::manual(format!("add a PodDisruptionBudget with minAvailable: {least}"));

@@ -20,16 +20,16 @@ const MAX_ADDRESS_CACHE_TTL_FOR_PRE_STOP: Span = Span::mins(2);
 
 impl ScenarioIndex<'_> {
     pub(crate) fn is_cluster_dns(&self, app: AppId) -> bool {
-        self.plan.layout.network.dns_apps.contains(&app)
+        self.scenario.layout.network.dns_apps.contains(&app)
     }
 
     pub(crate) fn vip_announcement(&self, app: AppId) -> Option<&L2Announcement> {
-        self.plan.layout.network.announcements.get(&app)
+        self.scenario.layout.network.announcements.get(&app)
     }
 
     /// How long a terminating pod keeps serving: its preStop hook and its lameduck period.
     pub(crate) fn shutdown_delay(&self, app: AppId) -> Span {
-        self.app(app).pre_stop + self.plan.layout.network.lameduck_duration(app)
+        self.app(app).pre_stop + self.scenario.layout.network.lameduck_duration(app)
     }
 
     pub(crate) fn has_local_traffic_policy(&self, app: AppId) -> bool {
@@ -48,8 +48,7 @@ impl ScenarioIndex<'_> {
         self.address_caches.get(&app).copied()
     }
 
-    /// The root cause of failed requests, if it is specific to cluster DNS or to a Service with an announced virtual
-    /// IP.
+    /// The root cause of failed requests, if it is specific to cluster DNS or to a Service's announced virtual IP.
     pub(crate) fn network_cause(&self, app: AppId, symptom: RequestFailureSymptom) -> Option<Cause> {
         let is_early_exit =
             matches!(symptom, RequestFailureSymptom::DeletedPodStopped | RequestFailureSymptom::ConnectionsClosed);
@@ -73,7 +72,7 @@ impl ScenarioIndex<'_> {
     /// A lameduck period of at least `seconds`, with the grace period that it needs.
     pub(super) fn lameduck_changes(&self, app: AppId, seconds: u64) -> Vec<SettingChange> {
         let seconds = seconds.max(LAMEDUCK_MIN_S);
-        if self.plan.layout.network.lameduck_duration(app) >= Span::secs(seconds) {
+        if self.scenario.layout.network.lameduck_duration(app) >= Span::secs(seconds) {
             return Vec::new();
         }
 
@@ -87,7 +86,7 @@ impl ScenarioIndex<'_> {
 
     /// The remedy for a DNS pod that exits while kube-proxy still routes queries to it.
     pub(super) fn short_lameduck_remedy(&self, app: AppId) -> Remedy {
-        let doubled = seconds_rounded_up(self.plan.layout.network.lameduck_duration(app)) * 2;
+        let doubled = seconds_rounded_up(self.scenario.layout.network.lameduck_duration(app)) * 2;
         Remedy::manual("keep terminating DNS pods answering until kube-proxy stops routing to them")
             .with_standard_changes(self.missing_safeguard_changes(app))
             .with_standard_changes(self.lameduck_changes(app, LAMEDUCK_MIN_S))
@@ -100,7 +99,7 @@ impl ScenarioIndex<'_> {
             "use a readiness probe that fails within the lameduck period, such as CoreDNS's /ready, or run NodeLocal \
              DNSCache",
         );
-        let network = &self.plan.layout.network;
+        let network = &self.scenario.layout.network;
         let can_fail = network.is_unready_in_lameduck(app) || network.lameduck_duration(app).is_zero();
         let Some(probe) = self.app(app).readiness.filter(|_| can_fail) else { return remedy };
         let seconds = seconds_rounded_up(DNS_PROBE_PERIOD);

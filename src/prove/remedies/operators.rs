@@ -27,17 +27,17 @@ fn delay_secs_safely_exceeding(time: Span) -> u64 {
 
 impl<'p> ScenarioIndex<'p> {
     pub(crate) fn replicated_application(&self, app: AppId) -> Option<&'p ReplicatedApp> {
-        self.plan.layout.operators.replicated_app_of(app)
+        self.scenario.layout.operators.replicated_app_of(app)
     }
 
     /// The custom resource that configures a workload, if an operator manages it.
     fn managing_custom_resource(&self, app: AppId) -> Option<&'p CustomResource> {
-        self.plan.layout.operators.resources.get(&app)
+        self.scenario.layout.operators.resources.get(&app)
     }
 
     /// Whether an operator limits the workload's evictions with PodDisruptionBudgets of its own.
     pub(crate) fn has_operator_pdb(&self, app: AppId) -> bool {
-        self.plan.layout.operators.pdb_of(app) != OperatorPdbPolicy::None
+        self.scenario.layout.operators.pdb_of(app) != OperatorPdbPolicy::None
     }
 
     /// Whether an operator turns one more replica into a member that can take over from the leader.
@@ -57,7 +57,7 @@ impl<'p> ScenarioIndex<'p> {
 
     /// The remedy for a cause that concerns a replicated application or its operator.
     pub(super) fn operator_remedy(&self, app: AppId, cause: Cause) -> Remedy {
-        let patience = || self.strategy_changes_toward(StrategyGoal::LongerDrainTimeout);
+        let longer_timeout = || self.strategy_changes_toward(StrategyGoal::LongerDrainTimeout);
         let Some(application) = self.replicated_application(app).filter(|_| cause != Cause::EvictionDenied) else {
             return self.denied_eviction_remedy(app);
         };
@@ -68,7 +68,7 @@ impl<'p> ScenarioIndex<'p> {
                 .with_standard_changes([self.workload_change(app, change::REPLICAS_SETTING, 2, "2 replicas")])
                 .with_alternative([no_pdb])
         } else if cause == Cause::LastVolumeCopy {
-            self.last_volume_copy_remedy(application).with_each_as_alternative(patience())
+            self.last_volume_copy_remedy(application).with_each_as_alternative(longer_timeout())
         } else if cause == Cause::QuorumTooSmall {
             self.small_quorum_remedy(application)
         } else if cause == Cause::QuorumUnprotected {
@@ -84,13 +84,13 @@ impl<'p> ScenarioIndex<'p> {
                 .with_alternative(self.longer_client_retry_change(application))
         } else {
             Remedy::manual("give drains time to wait for the operator, and restore any member that is out of sync")
-                .with_each_as_alternative(patience())
+                .with_each_as_alternative(longer_timeout())
                 .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
         }
     }
 
     fn last_volume_copy_remedy(&self, application: &ReplicatedApp) -> Remedy {
-        let (app, copies) = (application.app, application.data_copy_count(&self.plan.spec));
+        let (app, copies) = (application.app, application.data_copy_count(&self.scenario.spec));
         let summary = format!("{MIN_REPLICATED_APP_MEMBERS} copies of each volume");
         let more = self.workload_change(app, change::DATA_COPIES_SETTING, MIN_REPLICATED_APP_MEMBERS, summary);
         let summary = "moving only the last copy off a node";
@@ -103,7 +103,7 @@ impl<'p> ScenarioIndex<'p> {
     }
 
     fn small_quorum_remedy(&self, application: &ReplicatedApp) -> Remedy {
-        let spec = &self.plan.spec;
+        let spec = &self.scenario.spec;
         let copies = (application.min_in_sync + 1).max(MIN_REPLICATED_APP_MEMBERS);
         let lacks_copies =
             application.max_out_of_sync_data_copies(spec) == Some(0) || application.node_storage.is_some();
@@ -127,7 +127,7 @@ impl<'p> ScenarioIndex<'p> {
 
     fn unprotected_quorum_remedy(&self, application: &ReplicatedApp) -> Remedy {
         let app = application.app;
-        let allows_several = self.pdbs(app).iter().all(|pdb| self.plan.spec.evictions_allowed(pdb) > 1);
+        let allows_several = self.pdbs(app).iter().all(|pdb| self.scenario.spec.evictions_allowed(pdb) > 1);
         let own = match *self.pdbs(app) {
             [] if application.workloads().count() == 1 => Some(self.inline_pdb_change(app, None)),
             [own] if self.is_inline_workload_pdb(app, own) => Some(self.inline_pdb_change(app, Some(own))),
@@ -164,10 +164,10 @@ impl<'p> ScenarioIndex<'p> {
 
     /// The remedy for the workload `app`, which serves a webhook that denies evictions.
     fn denied_eviction_remedy(&self, app: AppId) -> Remedy {
-        let hooks = self.plan.layout.operators.eviction_hooks.iter();
+        let hooks = self.scenario.layout.operators.eviction_hooks.iter();
         let denying = hooks.filter(|hook| hook.response != EvictionHookResponse::Allow);
         let changes = denying.filter_map(|hook| {
-            let webhook = Some(&self.plan.spec.webhooks[hook.webhook]).filter(|webhook| webhook.app == app)?;
+            let webhook = Some(&self.scenario.spec.webhooks[hook.webhook]).filter(|webhook| webhook.app == app)?;
             let field =
                 if hook.admit_setting.is_empty() { String::new() } else { format!(" ({})", hook.admit_setting) };
             let summary = format!("a webhook that admits evictions{field}");

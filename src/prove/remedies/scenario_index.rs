@@ -13,7 +13,7 @@ const SLOW_POD_START_UP_TIME: Span = Span::secs(60);
 
 /// A scenario with an index of each workload's PodDisruptionBudgets, clients and assumed values.
 pub(crate) struct ScenarioIndex<'p> {
-    pub(crate) plan: &'p Scenario,
+    pub(crate) scenario: &'p Scenario,
     pdbs: IdVec<AppId, Vec<&'p PdbSpec>>,
     workloads_with_clients: BTreeSet<AppId>,
     /// For each workload whose pod addresses clients cache, the longest time between their DNS lookups.
@@ -23,29 +23,29 @@ pub(crate) struct ScenarioIndex<'p> {
 }
 
 impl<'p> ScenarioIndex<'p> {
-    pub(crate) fn new(plan: &'p Scenario) -> ScenarioIndex<'p> {
-        let mut pdbs: IdVec<AppId, Vec<&PdbSpec>> = plan.spec.apps.iter().map(|_| Vec::new()).collect();
-        for budget in &plan.spec.budgets {
+    pub(crate) fn new(scenario: &'p Scenario) -> ScenarioIndex<'p> {
+        let mut pdbs: IdVec<AppId, Vec<&PdbSpec>> = scenario.spec.apps.iter().map(|_| Vec::new()).collect();
+        for budget in &scenario.spec.budgets {
             budget.apps.iter().for_each(|app| pdbs[*app].push(budget));
         }
         let workloads_with_clients =
-            plan.spec.groups.iter().flat_map(|group| [Some(group.app), group.via]).flatten().collect_set();
+            scenario.spec.groups.iter().flat_map(|group| [Some(group.app), group.via]).flatten().collect_set();
         let unknown = |topic: AssumptionTopic| {
-            let entries = plan.assumed.iter().filter(|assumed| assumed.topic == topic);
+            let entries = scenario.assumed.iter().filter(|assumed| assumed.topic == topic);
             entries.flat_map(|assumed| &assumed.applies_to).map(String::as_str).collect_set()
         };
         let (unknown_start_up, unknown_sigterm) =
             (unknown(AssumptionTopic::StartUp), unknown(AssumptionTopic::Sigterm));
-        let (network, mut address_caches) = (&plan.layout.network, BTreeMap::new());
+        let (network, mut address_caches) = (&scenario.layout.network, BTreeMap::new());
         for (group, cache) in network.addressing.keys().filter_map(|id| Some((*id, network.address_cache(*id)?))) {
-            let longest = address_caches.entry(plan.spec.groups[group].app).or_insert(cache.interval);
+            let longest = address_caches.entry(scenario.spec.groups[group].app).or_insert(cache.interval);
             *longest = cache.interval.max(*longest);
         }
-        ScenarioIndex { plan, pdbs, workloads_with_clients, address_caches, unknown_start_up, unknown_sigterm }
+        ScenarioIndex { scenario, pdbs, workloads_with_clients, address_caches, unknown_start_up, unknown_sigterm }
     }
 
     pub(crate) fn app(&self, app: AppId) -> &'p AppSpec {
-        &self.plan.spec.apps[app]
+        &self.scenario.spec.apps[app]
     }
 
     pub(crate) fn pdbs(&self, app: AppId) -> &[&'p PdbSpec] {
@@ -68,13 +68,13 @@ impl<'p> ScenarioIndex<'p> {
 
     /// Whether a PodDisruptionBudget keeps at least one of the workload's pods from being evicted.
     pub(crate) fn pdb_protects_a_pod(&self, app: AppId) -> bool {
-        self.pdbs(app).iter().any(|budget| self.plan.spec.evictions_allowed(budget) < self.app(app).replicas)
+        self.pdbs(app).iter().any(|budget| self.scenario.spec.evictions_allowed(budget) < self.app(app).replicas)
     }
 
     /// Whether the workload's replicas are interchangeable, so that adding one is safe to suggest.
     pub(crate) fn can_add_replica(&self, app: AppId) -> bool {
         let spec = self.app(app);
-        let is_interchangeable = match self.plan.workload_role(app) {
+        let is_interchangeable = match self.scenario.workload_role(app) {
             WorkloadRole::Stateless | WorkloadRole::Webhook | WorkloadRole::AddOn => true,
             WorkloadRole::DataStore | WorkloadRole::QuorumMember | WorkloadRole::Singleton => false,
         };

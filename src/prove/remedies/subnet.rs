@@ -29,10 +29,10 @@ impl ScenarioIndex<'_> {
     /// fits, and then larger CIDRs for the fullest subnet.
     pub(super) fn full_subnet_remedy(&self) -> Remedy {
         let spare_nodes = |subnet: &Subnet| {
-            subnet.addresses.saturating_sub(subnet.addresses_used_at_start(&self.plan.spec))
+            subnet.addresses.saturating_sub(subnet.addresses_used_at_start(&self.scenario.spec))
                 / subnet.max_addresses_per_node().max(1)
         };
-        let fullest = self.plan.layout.subnets.iter().min_by_key(|subnet| spare_nodes(subnet));
+        let fullest = self.scenario.layout.subnets.iter().min_by_key(|subnet| spare_nodes(subnet));
         let one_node_fits = fullest.is_some_and(|subnet| spare_nodes(subnet) > 0);
         let smaller_surge = (one_node_fits && self.is_strategy_value_above_one_node(MAX_SURGE_SETTING.key))
             .then(|| MAX_SURGE_SETTING.change_to("strategy", 1, "strategy.max_surge = 1"));
@@ -45,7 +45,8 @@ impl ScenarioIndex<'_> {
     fn larger_cidr_changes(&self, subnet: &Subnet) -> Vec<SettingChange> {
         // A subnet whose size is a power of two is taken to be a pod CIDR, in which the cloud reserves no addresses.
         let reserved = if subnet.addresses.is_power_of_two() { 0 } else { RESERVED_ADDRESSES_PER_SUBNET };
-        let needed = subnet.addresses_used_at_start(&self.plan.spec).saturating_add(subnet.max_addresses_per_node());
+        let needed =
+            subnet.addresses_used_at_start(&self.scenario.spec).saturating_add(subnet.max_addresses_per_node());
         let least = needed.max(subnet.addresses + 1).saturating_add(reserved);
         let change = |host_bits: u32| {
             let (addresses, prefix) = ((1_u64 << host_bits) - reserved, u32::BITS - host_bits);

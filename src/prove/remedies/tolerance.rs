@@ -56,7 +56,7 @@ impl ScenarioIndex<'_> {
 
     /// The remedy for kubelets that miss their heartbeats because they stay connected to a failed API server.
     pub(super) fn api_failover_remedy(&self) -> Remedy {
-        let plane = &self.plan.spec.control_plane;
+        let plane = &self.scenario.spec.control_plane;
         if plane.managed {
             return Remedy::manual("none, because the provider runs the API load balancer. Retry in clients");
         }
@@ -71,7 +71,7 @@ impl ScenarioIndex<'_> {
 
     fn zone_spread_change(&self, app: AppId) -> Option<SettingChange> {
         let spec = self.app(app);
-        let has_zones = self.plan.spec.pools.iter().any(|pool| pool.runs_apps && pool.zones > 1);
+        let has_zones = self.scenario.spec.pools.iter().any(|pool| pool.runs_apps && pool.zones > 1);
         let applies = has_zones && !spec.is_daemon() && !matches!(spec.spread, Spread::Zones(_) | Spread::OnePerHost);
         applies
             .then(|| self.workload_change(app, change::TOPOLOGY_SPREAD_SETTING, "\"zones\"", "spreading across zones"))

@@ -61,7 +61,7 @@ impl ScenarioIndex<'_> {
     /// Whether the problem follows from the workload's design, so that no setting can remove it.
     pub(super) fn is_inherent_in_workload_design(&self, app: AppId, cause: Cause) -> bool {
         let is_irreplaceable = |members| self.app(app).replicas < members && !self.can_add_replica(app);
-        match self.plan.workload_role(app) {
+        match self.scenario.workload_role(app) {
             WorkloadRole::QuorumMember if cause == Cause::PdbAllowsNoEviction => is_irreplaceable(QUORUM_MEMBERS_MIN),
             _ if matches!(cause, Cause::SingleReplica | Cause::PdbAllowsNoEviction) => is_irreplaceable(2),
             _ => matches!(cause, Cause::NotRecreated | Cause::BarePod | Cause::LocalVolume | Cause::NeverReady),
@@ -71,7 +71,7 @@ impl ScenarioIndex<'_> {
     /// Says why a workload must not get another replica, and what its owner can do instead.
     pub(super) fn cannot_scale_remedy(&self, app: AppId, cause: Cause) -> Remedy {
         let spec = self.app(app);
-        let obstacle = match self.plan.workload_role(app) {
+        let obstacle = match self.scenario.workload_role(app) {
             _ if spec.keeper == PodController::Nobody => return Remedy::manual(super::manual_fix(Cause::BarePod)),
             _ if spec.keeper == PodController::Job => {
                 "evicting a Job's pod restarts its work. Let the Job finish first"
@@ -159,7 +159,7 @@ impl ScenarioIndex<'_> {
 
     /// Limits each `[[budget]]` that selects the workload to one eviction at a time.
     pub(super) fn shared_pdb_limit_changes(&self, app: AppId) -> Vec<SettingChange> {
-        let spec = &self.plan.spec;
+        let spec = &self.scenario.spec;
         let shared = self.pdbs(app).iter().filter(|budget| !self.is_inline_workload_pdb(app, budget));
         let limit = |budget: &&PdbSpec| {
             let summary = format!("maxUnavailable: 1 in PodDisruptionBudget {}", budget.name);
@@ -170,7 +170,7 @@ impl ScenarioIndex<'_> {
     }
 
     pub(super) fn blocking_pdb_remedy(&self, app: AppId) -> Remedy {
-        if !self.pdbs(app).iter().all(|budget| self.plan.spec.pdb_has_expected_pod_count(budget)) {
+        if !self.pdbs(app).iter().all(|budget| self.scenario.spec.pdb_has_expected_pod_count(budget)) {
             return Remedy::manual(
                 "set minAvailable to an integer below the number of pods. maxUnavailable and percentages do not work \
                  for bare pods, Jobs or DaemonSets, which have no scale subresource",
@@ -240,7 +240,7 @@ impl ScenarioIndex<'_> {
             changes.push(self.duration_change(app, change::PRE_STOP_SETTING, new, "preStop sleep"));
         }
         if self.has_regular_sidecar(app) && (new > old || spec.sidecar_goes_first) {
-            changes.push(match self.plan.spec.control_plane.from.at_least(1, 29) {
+            changes.push(match self.scenario.spec.control_plane.from.at_least(1, 29) {
                 // Native sidecar containers are enabled by default from Kubernetes 1.29. Source: KEP-753.
                 true => self.workload_change(app, change::NATIVE_SIDECAR_SETTING, true, "a native sidecar"),
                 false => {
@@ -256,7 +256,7 @@ impl ScenarioIndex<'_> {
 
     fn has_regular_sidecar(&self, app: AppId) -> bool {
         let mut path = ["app", &self.app(app).name, "sidecar"].into_iter();
-        let sidecar = path.try_fold(&self.plan.table, |table, key| match &table.get(key)?.kind {
+        let sidecar = path.try_fold(&self.scenario.table, |table, key| match &table.get(key)?.kind {
             ValueKind::Table(within) => Some(within),
             _ => None,
         });

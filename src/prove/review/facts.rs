@@ -10,7 +10,7 @@ use crate::world::spec::ClientPlacement;
 
 /// The lines that the user can put in a `--facts` file to replace `assumption` for its first affected workload. `None`
 /// if a facts file cannot state this kind of value, or if the workload was not imported from manifests.
-pub(super) fn example_facts_file_lines(plan: &Scenario, assumption: &Assumption) -> Option<String> {
+pub(super) fn example_facts_file_lines(scenario: &Scenario, assumption: &Assumption) -> Option<String> {
     let topic = AssumptionTopic::ALL.into_iter().find(|topic| topic.id() == assumption.id)?;
     let comment = match topic {
         AssumptionTopic::PreStop => "how long the hook really takes",
@@ -30,13 +30,13 @@ pub(super) fn example_facts_file_lines(plan: &Scenario, assumption: &Assumption)
     let value = if topic == AssumptionTopic::StartUp { "\"2s\"" } else { assumption.values.get(key)?.as_str() };
     let is_affected = |subject: &&String| assumption.affected.iter().any(|name| name == workload_name_prefix(subject));
     let subject = assumption.of.iter().find(is_affected).or(assumption.of.first())?;
-    let app = plan.spec.apps.ids().find(|app| plan.spec.apps[*app].name == workload_name_prefix(subject))?;
-    let mut header = format!("workload.{}", workload_key_in_facts_file(plan, app)?);
-    // In a `--facts` file, a request rate belongs under the calling workload. All other values belong to the called
-    // one.
-    if let Some(caller) = workload_hosting_clients(plan, app, subject).filter(|_| topic == AssumptionTopic::RequestRate)
+    let app = scenario.spec.apps.ids().find(|app| scenario.spec.apps[*app].name == workload_name_prefix(subject))?;
+    let mut header = format!("workload.{}", workload_key_in_facts_file(scenario, app)?);
+    // In a `--facts` file, a request rate belongs to the calling workload, and all other values to the called one.
+    if let Some(caller) =
+        workload_hosting_clients(scenario, app, subject).filter(|_| topic == AssumptionTopic::RequestRate)
     {
-        header += &format!(".callers.{}", workload_key_in_facts_file(plan, caller)?);
+        header += &format!(".callers.{}", workload_key_in_facts_file(scenario, caller)?);
     }
     if let AssumptionTopic::Replication(_) = topic {
         header += ".replication";
@@ -45,18 +45,19 @@ pub(super) fn example_facts_file_lines(plan: &Scenario, assumption: &Assumption)
 }
 
 /// The workload that sends requests to `app` for the client group `subject` (`WORKLOAD/GROUP`), if there is one.
-fn workload_hosting_clients(plan: &Scenario, app: AppId, subject: &str) -> Option<AppId> {
+fn workload_hosting_clients(scenario: &Scenario, app: AppId, subject: &str) -> Option<AppId> {
     let (_, name) = subject.split_once('/')?;
-    let group = plan.spec.groups.iter().find(|group| group.app == app && group.name == name)?;
+    let group = scenario.spec.groups.iter().find(|group| group.app == app && group.name == name)?;
     let ClientPlacement::App(caller) = group.place else { return None };
     Some(caller)
 }
 
 /// A workload's key in a `--facts` file. It has the kind only if another workload has the same namespace and name.
-fn workload_key_in_facts_file(plan: &Scenario, app: AppId) -> Option<String> {
-    let object = plan.workload_object_name(app);
+fn workload_key_in_facts_file(scenario: &Scenario, app: AppId) -> Option<String> {
+    let object = scenario.workload_object_name(app);
     object.namespace.as_ref()?;
-    let others = plan.spec.apps.ids().filter(|other| *other != app).map(|other| plan.workload_object_name(other));
+    let others =
+        scenario.spec.apps.ids().filter(|other| *other != app).map(|other| scenario.workload_object_name(other));
     let is_ambiguous = others.filter(|other| other.name == object.name).any(|it| it.namespace == object.namespace);
     Some(printed_key(&if is_ambiguous { object.to_string() } else { object.qualified() }))
 }

@@ -45,31 +45,32 @@ const WORSE_VALUES_PROGRESS_LABEL: &str = "testing the assumptions";
 ///
 /// # Errors
 /// As [`sim::run`].
-pub fn run(plan: &Scenario, seed: u64, watch: RunOptions<'_>) -> Result<FinishedRun, RunError> {
-    run_with_progress(plan, seed, watch, &|_, _, _| {})
+pub fn run(scenario: &Scenario, seed: u64, run_options: RunOptions<'_>) -> Result<FinishedRun, RunError> {
+    run_with_progress(scenario, seed, run_options, &|_, _, _| {})
 }
 
 /// Like [`run`]. Before each run that tests an assumption, calls `stage` with the same arguments as
-/// [`Work::progress`](super::Work::progress).
+/// [`ExecOptions::progress`](super::ExecOptions::progress).
 ///
 /// # Errors
 /// As [`sim::run`].
 pub fn run_with_progress(
-    plan: &Scenario,
+    scenario: &Scenario,
     seed: u64,
-    watch: RunOptions<'_>,
+    run_options: RunOptions<'_>,
     stage: &dyn Fn(&str, u64, u64),
 ) -> Result<FinishedRun, RunError> {
-    let mut finished = sim::run(plan, seed, watch)?;
-    let monitor = ProgressAndCancellation { watch: RunOptions { trace: false, ..watch }, report_progress: stage };
-    let review = AssumptionReview::from_run(plan, &finished, monitor)?;
-    let basis = review.scenario_to_simulate(plan);
+    let mut finished = sim::run(scenario, seed, run_options)?;
+    let monitor =
+        ProgressAndCancellation { run_options: RunOptions { trace: false, ..run_options }, report_progress: stage };
+    let review = AssumptionReview::from_run(scenario, &finished, monitor)?;
+    let effective = review.scenario_to_simulate(scenario);
     if review.blamed_assumption.is_some() {
-        finished = sim::run(&basis, seed, watch)?;
+        finished = sim::run(&effective, seed, run_options)?;
     }
-    super::findings::add_findings(&mut finished, &basis, plan, watch)?;
+    super::findings::add_findings(&mut finished, &effective, scenario, run_options)?;
     let outcome = &mut finished.outcome;
-    outcome.caveats = review.caveats(&basis, outcome.verdict, monitor)?;
+    outcome.caveats = review.caveats(&effective, outcome.verdict, monitor)?;
     outcome.verdict = outcome.caveats.caveat_adjusted_verdict(outcome.verdict);
     if outcome.verdict == Verdict::Undecided {
         let reason = |(law, message): (&str, String)| Reason { law: law.to_owned(), at_s: 0.0, message, cause: vec![] };
@@ -80,16 +81,16 @@ pub fn run_with_progress(
 
 /// A copy of the scenario in which these kinds of assumed value, such as SIGTERM handling, are replaced by plausible
 /// worse ones. `None` if there is no worse value.
-pub(super) fn with_worse_assumptions(plan: &Scenario, topics: &[AssumptionTopic]) -> Option<Scenario> {
+pub(super) fn with_worse_assumptions(scenario: &Scenario, topics: &[AssumptionTopic]) -> Option<Scenario> {
     topics.iter().fold(None, |so_far: Option<Scenario>, topic| {
-        let worse = variants::with_worse_assumed_values(so_far.as_ref().unwrap_or(plan), *topic);
+        let worse = variants::with_worse_assumed_values(so_far.as_ref().unwrap_or(scenario), *topic);
         worse.and_then(|variant| variant.scenario.ok()).or(so_far)
     })
 }
 
 #[derive(Clone, Copy)]
 pub(super) struct ProgressAndCancellation<'a> {
-    watch: RunOptions<'a>,
+    run_options: RunOptions<'a>,
     report_progress: &'a dyn Fn(&str, u64, u64),
 }
 
@@ -98,7 +99,7 @@ impl<'a> ProgressAndCancellation<'a> {
         stop: Option<&'a AtomicBool>,
         report_progress: &'a dyn Fn(&str, u64, u64),
     ) -> ProgressAndCancellation<'a> {
-        ProgressAndCancellation { watch: RunOptions { stop, ..RunOptions::default() }, report_progress }
+        ProgressAndCancellation { run_options: RunOptions { stop, ..RunOptions::default() }, report_progress }
     }
 }
 
@@ -109,8 +110,7 @@ pub(super) struct AssumptionReview {
     blamed_assumption: Option<ViolationDueToAssumption>,
 }
 
-/// A violation that disappears when some kinds of assumed value (`topics`), such as the node count, are made more
-/// favorable.
+/// A violation that disappears with more favorable values for some assumptions (`topics`), such as the node count.
 struct ViolationDueToAssumption {
     topics: Vec<AssumptionTopic>,
     /// The run with the assumed values, and the objects that get more favorable values.
@@ -133,36 +133,35 @@ impl AssumptionReview {
 
     /// Checks on one seed whether assumed infrastructure alone causes a violation. Simulates nothing unless the
     /// scenario assumes infrastructure.
-    pub(super) fn new(plan: &Scenario, seed: u64, stop: Option<&AtomicBool>) -> Result<AssumptionReview, RunError> {
-        let first = match plan.assumed.iter().any(|assumed| INFRASTRUCTURE_TOPICS.contains(&assumed.topic)) {
-            true => run_if_simulable(plan, seed, RunOptions { stop, ..RunOptions::default() })?,
+    pub(super) fn new(scenario: &Scenario, seed: u64, stop: Option<&AtomicBool>) -> Result<AssumptionReview, RunError> {
+        let first = match scenario.assumed.iter().any(|assumed| INFRASTRUCTURE_TOPICS.contains(&assumed.topic)) {
+            true => run_if_simulable(scenario, seed, RunOptions { stop, ..RunOptions::default() })?,
             false => None,
         };
         first.map_or(Ok(AssumptionReview::keeping_assumed_values(seed)), |first| {
-            AssumptionReview::from_run(plan, &first, ProgressAndCancellation::new(stop, &|_, _, _| {}))
+            AssumptionReview::from_run(scenario, &first, ProgressAndCancellation::new(stop, &|_, _, _| {}))
         })
     }
 
-    /// If `first_run` failed, checks whether it would pass with more node capacity or connection draining than was
-    /// assumed.
+    /// If `first_run` failed, checks whether it passes with more node capacity or connection draining than assumed.
     fn from_run(
-        plan: &Scenario,
+        scenario: &Scenario,
         first_run: &FinishedRun,
         monitor: ProgressAndCancellation<'_>,
     ) -> Result<AssumptionReview, RunError> {
-        let (seed, stop) = (first_run.outcome.seed, monitor.watch.stop);
+        let (seed, stop) = (first_run.outcome.seed, monitor.run_options.stop);
         let suspects = match first_run.outcome.verdict {
-            Verdict::Refuted => assumptions_suspected_in_failure(plan, first_run, stop)?,
+            Verdict::Refuted => assumptions_suspected_in_failure(scenario, first_run, stop)?,
             Verdict::Holds | Verdict::Undecided => Vec::new(),
         };
         let together = (suspects.len() > 1).then_some(suspects.as_slice());
         for topics in suspects.chunks(1).chain(together) {
-            let Some(variants::ModifiedScenario { scenario: Ok(benign), changed_objects: changed }) =
-                variants::with_favorable_assumed_values(plan, topics)
+            let Some(variants::ModifiedScenario { scenario: Ok(favorable), changed_objects: changed }) =
+                variants::with_favorable_assumed_values(scenario, topics)
             else {
                 continue;
             };
-            if passes_confirmation_seeds(&benign, seed, monitor)? {
+            if passes_confirmation_seeds(&favorable, seed, monitor)? {
                 let failing_run = SensitivityRun { changed_objects: changed, outcome: Some(first_run.outcome.clone()) };
                 let blamed_assumption = Some(ViolationDueToAssumption { topics: topics.to_vec(), failing_run });
                 return Ok(AssumptionReview { seed, blamed_assumption });
@@ -178,10 +177,11 @@ impl AssumptionReview {
 
     /// Returns `scenario` unchanged, or a copy with more node capacity or connection draining if it fails only because
     /// of the values assumed for those.
-    pub(super) fn scenario_to_simulate<'p>(&self, plan: &'p Scenario) -> Cow<'p, Scenario> {
+    pub(super) fn scenario_to_simulate<'p>(&self, scenario: &'p Scenario) -> Cow<'p, Scenario> {
         let blamed = self.blamed_assumption.as_ref();
-        let benign = blamed.and_then(|it| variants::with_favorable_assumed_values(plan, &it.topics)?.scenario.ok());
-        benign.map_or(Cow::Borrowed(plan), Cow::Owned)
+        let favorable =
+            blamed.and_then(|it| variants::with_favorable_assumed_values(scenario, &it.topics)?.scenario.ok());
+        favorable.map_or(Cow::Borrowed(scenario), Cow::Owned)
     }
 
     /// Lists the scenario's input that could not be simulated, and its assumed values. If `simulated_verdict` is
@@ -202,7 +202,7 @@ impl AssumptionReview {
                 assumptions.extend(entries.iter().map(|it| failing_run.describe_tested_assumption(scenario, it, true)));
             } else if simulated_verdict == Verdict::Holds {
                 (monitor.report_progress)(WORSE_VALUES_PROGRESS_LABEL, done, total);
-                let worse_run = SensitivityRun::with_worse_values(scenario, topic, self.seed, monitor.watch)?;
+                let worse_run = SensitivityRun::with_worse_values(scenario, topic, self.seed, monitor.run_options)?;
                 assumptions.extend(entries.iter().map(|it| worse_run.describe_tested_assumption(scenario, it, false)));
             } else {
                 assumptions.extend(entries.iter().map(untested_assumption));
@@ -219,16 +219,16 @@ impl AssumptionReview {
 
 impl SensitivityRun {
     fn with_worse_values(
-        plan: &Scenario,
+        scenario: &Scenario,
         topic: AssumptionTopic,
         seed: u64,
-        watch: RunOptions<'_>,
+        run_options: RunOptions<'_>,
     ) -> Result<SensitivityRun, RunError> {
-        let Some(worse) = variants::with_worse_assumed_values(plan, topic) else {
+        let Some(worse) = variants::with_worse_assumed_values(scenario, topic) else {
             return Ok(SensitivityRun { changed_objects: BTreeSet::new(), outcome: None });
         };
         let finished = match &worse.scenario {
-            Ok(plan) => run_if_simulable(plan, seed, watch)?,
+            Ok(scenario) => run_if_simulable(scenario, seed, run_options)?,
             Err(_) => None,
         };
         Ok(SensitivityRun { changed_objects: worse.changed_objects, outcome: finished.map(|run| run.outcome) })
@@ -238,7 +238,7 @@ impl SensitivityRun {
     /// workloads lost requests or were at risk, only their values are blamed. Otherwise all changed values are.
     fn describe_tested_assumption(
         &self,
-        plan: &Scenario,
+        scenario: &Scenario,
         assumed: &AssumedValuesEntry,
         is_favorable: bool,
     ) -> Assumption {
@@ -247,7 +247,7 @@ impl SensitivityRun {
         if subjects.is_empty() {
             return harmless();
         }
-        let condition = wording::describe_tested_condition(plan, assumed, is_favorable);
+        let condition = wording::describe_tested_condition(scenario, assumed, is_favorable);
         let outcome = match &self.outcome {
             Some(outcome) if outcome.verdict == Verdict::Holds => return harmless(),
             Some(outcome) => outcome,
@@ -297,8 +297,12 @@ fn untested_assumption(assumed: &AssumedValuesEntry) -> Assumption {
 
 /// Simulates a scenario that was generated to test an assumed value. Returns `None` if it cannot be simulated, so that
 /// the verdict on the user's own scenario is kept. Fails only on cancellation.
-fn run_if_simulable(plan: &Scenario, seed: u64, watch: RunOptions<'_>) -> Result<Option<FinishedRun>, RunError> {
-    match sim::run_with_detail_level(OutcomeDetailLevel::Totals, plan, seed, watch) {
+fn run_if_simulable(
+    scenario: &Scenario,
+    seed: u64,
+    run_options: RunOptions<'_>,
+) -> Result<Option<FinishedRun>, RunError> {
+    match sim::run_with_detail_level(OutcomeDetailLevel::Totals, scenario, seed, run_options) {
         Ok(finished) => Ok(Some(finished)),
         Err(stopped @ RunError::Stopped { .. }) => Err(stopped),
         Err(RunError::NeverHealthy(_) | RunError::Broken { .. }) => Ok(None),
@@ -306,13 +310,13 @@ fn run_if_simulable(plan: &Scenario, seed: u64, watch: RunOptions<'_>) -> Result
 }
 
 fn passes_confirmation_seeds(
-    plan: &Scenario,
+    scenario: &Scenario,
     first_seed: u64,
     monitor: ProgressAndCancellation<'_>,
 ) -> Result<bool, RunError> {
     for done in 0..CONFIRMATION_SEEDS {
         (monitor.report_progress)(FAVORABLE_INFRA_PROGRESS_LABEL, done, CONFIRMATION_SEEDS);
-        let finished = run_if_simulable(plan, first_seed.wrapping_add(done), monitor.watch)?;
+        let finished = run_if_simulable(scenario, first_seed.wrapping_add(done), monitor.run_options)?;
         if finished.is_none_or(|finished| finished.outcome.verdict != Verdict::Holds) {
             return Ok(false);
         }
@@ -324,16 +328,16 @@ fn passes_confirmation_seeds(
 /// included only if a pod stayed Pending. Otherwise more nodes would merely change the order of evictions, and could
 /// hide a problem of the workload.
 fn assumptions_suspected_in_failure(
-    plan: &Scenario,
+    scenario: &Scenario,
     run: &FinishedRun,
     stop: Option<&AtomicBool>,
 ) -> Result<Vec<AssumptionTopic>, RunError> {
     let mut suspects = INFRASTRUCTURE_TOPICS.to_vec();
-    suspects.retain(|topic| plan.assumed.iter().any(|assumed| assumed.topic == *topic));
+    suspects.retain(|topic| scenario.assumed.iter().any(|assumed| assumed.topic == *topic));
     if suspects.iter().any(|topic| *topic != AssumptionTopic::LoadBalancer) {
         let lacked_nodes = match &run.trace {
             Some(trace) => had_pending_pod(trace),
-            None => run_if_simulable(plan, run.outcome.seed, RunOptions { trace: true, stop, progress: None })?
+            None => run_if_simulable(scenario, run.outcome.seed, RunOptions { trace: true, stop, progress: None })?
                 .and_then(|traced| traced.trace)
                 .is_some_and(|trace| had_pending_pod(&trace)),
         };

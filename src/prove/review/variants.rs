@@ -152,13 +152,13 @@ pub(super) fn with_favorable_assumed_values(
 /// pool that has one of these kinds of assumed value. `change` returns whether it edited the table. `None` if it edited
 /// none. The copy keeps the original's hash, pass criteria and list of assumed values.
 fn modify_tables_with_assumptions(
-    plan: &Scenario,
+    scenario: &Scenario,
     topics: &[AssumptionTopic],
     change: impl Fn(AssumptionTopic, &str, &mut Table) -> bool,
 ) -> Option<ModifiedScenario> {
-    let assumed = |topic: AssumptionTopic| plan.assumed.iter().filter(move |entry| entry.topic == topic);
+    let assumed = |topic: AssumptionTopic| scenario.assumed.iter().filter(move |entry| entry.topic == topic);
     topics.iter().flat_map(|topic| assumed(*topic)).next()?;
-    let (mut root, mut changed) = (plan.table.clone(), BTreeSet::new());
+    let (mut root, mut changed) = (scenario.table.clone(), BTreeSet::new());
     for &topic in topics {
         let names = assumed(topic).flat_map(|entry| &entry.applies_to).collect_set();
         for (name, table) in topic.applicable_tables(&mut root) {
@@ -168,11 +168,11 @@ fn modify_tables_with_assumptions(
         }
     }
     changed.first()?;
-    let varied = scenario::from_table(&plan.name, root, &plan.own).map(|mut varied| {
-        varied.hash.clone_from(&plan.hash);
-        varied.objective.clone_from(&plan.objective);
-        varied.max_duration = plan.max_duration;
-        varied.assumed.clone_from(&plan.assumed);
+    let varied = scenario::from_table(&scenario.name, root, &scenario.own).map(|mut varied| {
+        varied.hash.clone_from(&scenario.hash);
+        varied.objective.clone_from(&scenario.objective);
+        varied.max_duration = scenario.max_duration;
+        varied.assumed.clone_from(&scenario.assumed);
         varied
     });
     Some(ModifiedScenario { scenario: varied, changed_objects: changed })

@@ -39,21 +39,21 @@ fn assumed_value(assumed: &AssumedValuesEntry, index: usize) -> &str {
 
 /// Describes what was assumed about `subjects`, the affected workloads or node pools. If `is_favorable`, describes the
 /// more favorable value that was simulated instead.
-pub(super) fn describe_assumption(assumed: &AssumedValuesEntry, subjects: &[&String], is_benign: bool) -> String {
+pub(super) fn describe_assumption(assumed: &AssumedValuesEntry, subjects: &[&String], is_favorable: bool) -> String {
     let is_about_nodes = matches!(assumed.topic, AssumptionTopic::NodeCount | AssumptionTopic::NodeSize);
     let kind = if is_about_nodes { "node pool" } else { "workload" };
     let (names, first) = (format_name_list(kind, subjects), assumed_value(assumed, 0));
     match assumed.topic {
         AssumptionTopic::Strategy => format!("The upgrade strategy is `{first}`"),
-        AssumptionTopic::NodeCount if is_benign => {
+        AssumptionTopic::NodeCount if is_favorable => {
             format!("The node count of {names} is twice the estimate of {first}")
         }
         AssumptionTopic::NodeCount => format!("The node count of {names} is {first}"),
         AssumptionTopic::NodeSize => {
-            let (twice, memory) = (if is_benign { "twice the estimated " } else { "" }, assumed_value(assumed, 1));
+            let (twice, memory) = (if is_favorable { "twice the estimated " } else { "" }, assumed_value(assumed, 1));
             format!("Each node of {names} has {twice}{first}m CPU and {memory}Mi memory")
         }
-        AssumptionTopic::LoadBalancer if is_benign => {
+        AssumptionTopic::LoadBalancer if is_favorable => {
             format!("The load balancer of {names} has connection draining enabled")
         }
         AssumptionTopic::LoadBalancer => format!("The load balancer of {names} is simulated with the `{first}` preset"),
@@ -76,15 +76,21 @@ pub(super) fn describe_assumption(assumed: &AssumedValuesEntry, subjects: &[&Str
 
 /// Describes the conditions under which an assumed value was tested, as the start of a sentence, such as `With a third
 /// fewer nodes`. `is_favorable` means that a more favorable value replaced the assumed one.
-pub(super) fn describe_tested_condition(scenario: &Scenario, assumed: &AssumedValuesEntry, is_benign: bool) -> String {
+pub(super) fn describe_tested_condition(
+    scenario: &Scenario,
+    assumed: &AssumedValuesEntry,
+    is_favorable: bool,
+) -> String {
     match assumed.topic {
         AssumptionTopic::Strategy => {
             return format!("If the upgrade strategy is `{}`", alternative_strategy(assumed_value(assumed, 0)));
         }
-        AssumptionTopic::NodeCount | AssumptionTopic::NodeSize if is_benign => "With only the estimated node capacity",
+        AssumptionTopic::NodeCount | AssumptionTopic::NodeSize if is_favorable => {
+            "With only the estimated node capacity"
+        }
         AssumptionTopic::NodeCount => "With a third fewer nodes",
         AssumptionTopic::NodeSize => "With nodes that are a third smaller",
-        AssumptionTopic::LoadBalancer if is_benign => "Without connection draining",
+        AssumptionTopic::LoadBalancer if is_favorable => "Without connection draining",
         AssumptionTopic::LoadBalancer => worse_load_balancer_phrase(scenario, assumed),
         AssumptionTopic::PreStop | AssumptionTopic::Lameduck => "If terminating pods stop serving immediately",
         AssumptionTopic::Sigterm => "If pods exit immediately on SIGTERM",

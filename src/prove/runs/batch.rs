@@ -69,21 +69,18 @@ pub trait Journal {
     fn known_violations(&self, _batch: &str) -> Option<Violations> {
         None
     }
-    /// Stores the tally of a completed batch together with its flaws and residual risks (avoidable and unavoidable harm
-    /// from faults).
+    /// Stores the totals of a completed batch of runs together with the harm that its faults caused.
     ///
     /// # Errors
     /// Returns the reason if the batch cannot be stored.
     fn keep_with_violations(&mut self, batch: &str, tally: &RunTotals, _violations: &Violations) -> Result<(), String> {
         self.keep(batch, tally)
     }
-    /// The stored result of one run of a comparison, if there is one. The name `2/17` means seed 17 of the second
-    /// variant.
+    /// The stored result of one run of a comparison, if any. The name `2/17` means seed 17 of the second variant.
     fn known_run(&self, _run: &str) -> Option<RunMetrics> {
         None
     }
-    /// Stores the result of one run of a comparison. Called for every run in a fixed order, including runs already
-    /// stored.
+    /// Stores the result of one run of a comparison. Called for every run in a fixed order, even if already stored.
     ///
     /// # Errors
     /// Returns the reason if the result cannot be stored.
@@ -105,8 +102,7 @@ impl Journal for NoJournal {
     }
 }
 
-/// Execution options of a search: threads, progress, cancellation and journal. They do not change the result of any
-/// run.
+/// Execution options of a search: threads, progress, cancellation and journal. They change no run's result.
 pub struct ExecOptions<'a> {
     /// Number of worker threads, or 0 for one per processor.
     pub jobs: usize,
@@ -125,7 +121,7 @@ pub struct ExecOptions<'a> {
 /// Runs batches of simulations on a thread pool, and handles stored results, progress and the time limit.
 pub(in crate::prove) struct BatchRunner<'a, 'w> {
     shard: Option<Shard>,
-    work: &'a mut ExecOptions<'w>,
+    exec: &'a mut ExecOptions<'w>,
     pool: rayon::ThreadPool,
     /// The name and result of each completed batch, in order.
     pub(in crate::prove) batches: Vec<(String, BatchResult)>,
@@ -158,12 +154,12 @@ impl ProgressState {
 pub(in crate::prove) type RunResult = Result<RunSummary, SearchFailure>;
 
 impl<'a, 'w> BatchRunner<'a, 'w> {
-    pub(in crate::prove) fn new(work: &'a mut ExecOptions<'w>) -> Result<BatchRunner<'a, 'w>, SearchFailure> {
-        let pool = rayon::ThreadPoolBuilder::new().num_threads(work.jobs).build();
+    pub(in crate::prove) fn new(exec: &'a mut ExecOptions<'w>) -> Result<BatchRunner<'a, 'w>, SearchFailure> {
+        let pool = rayon::ThreadPoolBuilder::new().num_threads(exec.jobs).build();
         let pool = pool.map_err(|error| SearchFailure::Threads(error.to_string()))?;
         Ok(BatchRunner {
             shard: None,
-            work,
+            exec,
             pool,
             batches: Vec::new(),
             time_check_count: 0,
@@ -179,7 +175,7 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
 
     /// Checks whether the time budget has run out, and counts the check. Once true, it stays true.
     pub(in crate::prove) fn poll_is_out_of_time(&mut self) -> bool {
-        if self.timed_out_at_check.is_none() && (self.work.over)() {
+        if self.timed_out_at_check.is_none() && (self.exec.over)() {
             self.timed_out_at_check = Some(self.time_check_count);
         }
         self.time_check_count += 1;
@@ -194,7 +190,7 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
 
     /// The threads, progress callback and cancellation flag of this search, for a nested search to use.
     pub(in crate::prove) const fn work_for_nested_search(&self) -> &ExecOptions<'w> {
-        self.work
+        self.exec
     }
 
     pub(in crate::prove) fn thread_count(&self) -> usize {
@@ -202,21 +198,21 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
     }
 
     pub(in crate::prove) fn stop_flag(&self) -> &'w AtomicBool {
-        self.work.stop
+        self.exec.stop
     }
 
     pub(in crate::prove) fn timeout_callback(&self) -> &'w (dyn Fn() -> bool + Sync) {
-        self.work.over
+        self.exec.over
     }
 
     /// Calls the progress callback. If `total` is not 0, `map_parallel` then reports further progress after each item.
     pub(in crate::prove) fn report_progress(&self, stage_name: &str, done: u64, total: u64) {
-        let mut told = self.last_progress.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut reported = self.last_progress.lock().unwrap_or_else(PoisonError::into_inner);
         // Never report less progress than before. `map_parallel` may have counted ahead, because some fault injections
         // are simulated twice.
-        let done = if told.stage_name == stage_name && total > 0 { done.max(told.done) } else { done };
-        *told = ProgressState { stage_name: stage_name.to_owned(), done, total };
-        (self.work.progress)(stage_name, done, total);
+        let done = if reported.stage_name == stage_name && total > 0 { done.max(reported.done) } else { done };
+        *reported = ProgressState { stage_name: stage_name.to_owned(), done, total };
+        (self.exec.progress)(stage_name, done, total);
     }
 
     /// Applies `map_item` to all items in parallel, and returns the results in order.
@@ -225,10 +221,10 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         items: &[P],
         map_item: impl Fn(&P) -> R + Sync,
     ) -> Vec<R> {
-        let (told, progress) = (&self.last_progress, self.work.progress);
+        let (reported, progress) = (&self.last_progress, self.exec.progress);
         let counted = |piece: &P| {
             let result = map_item(piece);
-            ProgressState::report_item_done(told, progress);
+            ProgressState::report_item_done(reported, progress);
             result
         };
         // One item can take a hundred times as long as another, so hand the items to the threads one at a time.
@@ -236,17 +232,17 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
     }
 
     pub(in crate::prove) fn stored_variant_run(&self, name: &str) -> Option<RunMetrics> {
-        self.work.journal.known_run(name)
+        self.exec.journal.known_run(name)
     }
 
     pub(in crate::prove) fn store_variant_run(&mut self, name: &str, run: &RunMetrics) -> Result<(), SearchFailure> {
-        self.work.journal.keep_run(name, run).map_err(SearchFailure::Journal)
+        self.exec.journal.keep_run(name, run).map_err(SearchFailure::Journal)
     }
 
     /// Returns `Over` if the batch was cancelled by the time limit, and `Stopped` otherwise. `Over` is recorded as if
     /// the last time check had failed, so that verifying the certificate stops before the same batch.
     fn cancellation_error(&mut self) -> SearchFailure {
-        if !(self.work.over)() {
+        if !(self.exec.over)() {
             return SearchFailure::Stopped;
         }
         self.timed_out_at_check = self.timed_out_at_check.or(Some(self.time_check_count.saturating_sub(1)));
@@ -258,7 +254,7 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         &mut self,
         result: Result<T, SearchFailure>,
     ) -> Result<T, SearchFailure> {
-        if self.work.stop.load(Ordering::Relaxed) { Err(self.cancellation_error()) } else { result }
+        if self.exec.stop.load(Ordering::Relaxed) { Err(self.cancellation_error()) } else { result }
     }
 
     /// Whether an earlier check found the search's time budget exhausted. Does not count as a time budget check.
@@ -274,13 +270,13 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         runs: u64,
         run: impl FnOnce(&BatchRunner<'_, '_>) -> Result<BatchResult, SearchFailure>,
     ) -> Result<BatchResult, SearchFailure> {
-        if self.work.stop.load(Ordering::Relaxed) {
+        if self.exec.stop.load(Ordering::Relaxed) {
             return Err(self.cancellation_error());
         }
         if self.shard.is_some_and(|part| !part.shard_contains_batch(name)) {
             return Ok(BatchResult { tally: RunTotals { runs, ..RunTotals::default() }, ..BatchResult::default() });
         }
-        let journal = &self.work.journal;
+        let journal = &self.exec.journal;
         let known = journal.known(name).and_then(|tally| {
             let violations = journal.known_violations(name);
             let violations = violations.or_else(|| (!tally.may_have_violations()).then(Violations::default))?;
@@ -291,7 +287,7 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
             None => {
                 let ran = run(self);
                 let batch = self.fail_if_cancelled(ran)?;
-                self.work
+                self.exec
                     .journal
                     .keep_with_violations(name, &batch.tally, &batch.violations)
                     .map_err(SearchFailure::Journal)?;
@@ -337,7 +333,7 @@ pub(in crate::prove) fn aggregate_runs(
     Ok(sum.into_batch_result())
 }
 
-/// Calls `run`, and converts a panic or simulator error to a `SearchFailure` with the seed and faults that reproduce it.
+/// Calls `run`. Converts a panic or simulator error to a `SearchFailure` with the seed and faults that reproduce it.
 pub(crate) fn catch_run_failure<R>(
     seed: u64,
     faults: impl Fn() -> Vec<FaultKeys>,

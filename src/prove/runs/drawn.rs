@@ -52,8 +52,7 @@ impl RunEnding {
         }
     }
 
-    /// Whether the upgrade tool exited, with or without success. False if it was still waiting or working when the run
-    /// ended.
+    /// Whether the upgrade tool exited, with or without success. False if it was still active when the run ended.
     pub const fn is_final(self) -> bool {
         match self {
             RunEnding::Completed | RunEnding::RolledBack | RunEnding::Failed => true,

@@ -102,8 +102,7 @@ impl RefutingRun {
 }
 
 impl RunTotals {
-    /// Whether two sets of totals are equal, ignoring the message of their example run. That wording may change between
-    /// releases.
+    /// Whether two totals are equal, ignoring their example run's message, whose wording may change between releases.
     pub(in crate::prove) fn has_same_results(&self, other: &RunTotals) -> bool {
         let without_message = |tally: &RunTotals| {
             let first = tally.first.clone().map(|witness| RefutingRun { message: String::new(), ..witness });

@@ -59,12 +59,12 @@ pub struct AcceptedRisks {
 
 impl AcceptedRisks {
     fn regressions(&self, proof: &Proof) -> Vec<String> {
-        let (plan, risks) = (baseline_key(proof), &proof.risks);
+        let (scenario_key, risks) = (baseline_key(proof), &proof.risks);
         let lists =
             [("flaw", &self.flaws, &risks.flaws), ("residual risk", &self.residual_risks, &risks.residual_risks)];
         let mut lines = Vec::new();
         for (what, accepted, found) in lists {
-            let Some(accepted) = accepted.get(&plan) else { continue };
+            let Some(accepted) = accepted.get(&scenario_key) else { continue };
             let new = found.iter().filter(|risk| accepted.iter().all(|known| known.id != risk.id));
             lines.extend(new.map(|risk| format!("new {what}: {}", risk.title)));
         }
@@ -124,8 +124,8 @@ pub fn baseline_key(proof: &Proof) -> String {
 }
 
 /// Formats the options of a proof (a search over seeds and faults) on one line, as stored with accepted results.
-pub fn format_options(ask: &ProveOptions) -> String {
-    format_scope(&Scope::new(ask, SearchOptions::default()))
+pub fn format_options(options: &ProveOptions) -> String {
+    format_scope(&Scope::new(options, SearchOptions::default()))
 }
 
 fn format_scope(scope: &Scope) -> String {

@@ -1,5 +1,4 @@
-//! Proof certificates: the scenario, the options and the result of each batch of runs, so that others can verify a
-//! proof.
+//! Proof certificates: the scenario, options and results of all batches of runs, with which others can verify a proof.
 //!
 //! A verifier repeats some or all of the batches. The certificate is invalid if a batch gives a different result, or if
 //! the verdict does not follow from the batches.
@@ -97,8 +96,8 @@ pub struct CertificateFile {
 
 impl CertificateFile {
     /// Builds the contents of `certificate.json`, from which others can verify the proof.
-    pub fn new(plan: &Scenario, ask: &ProveOptions, proof: &Proof) -> CertificateFile {
-        CertificateFile { certificate: certificate(plan, ask, proof), risks: CertifiedRisks::of(proof) }
+    pub fn new(scenario: &Scenario, ask: &ProveOptions, proof: &Proof) -> CertificateFile {
+        CertificateFile { certificate: certificate(scenario, ask, proof), risks: CertifiedRisks::of(proof) }
     }
 
     /// Parses a `certificate.json` of this or an earlier release.
@@ -177,12 +176,12 @@ fn custom_definition_names(custom_catalog: &Extensions) -> Vec<String> {
 }
 
 /// Builds the certificate of a proof: the stored scenario, options and results from which others can verify it.
-pub fn certificate(plan: &Scenario, ask: &ProveOptions, proof: &Proof) -> Certificate {
+pub fn certificate(scenario: &Scenario, ask: &ProveOptions, proof: &Proof) -> Certificate {
     let owned = |names: &[&'static str]| names.iter().map(|name| (*name).to_owned()).collect_vec();
     Certificate {
         schema: SCHEMA,
-        scenario: scenario::document(plan),
-        hash: plan.hash.clone(),
+        scenario: scenario::document(scenario),
+        hash: scenario.hash.clone(),
         model_version: proof.model_version.clone(),
         samplers: proof.samplers.clone(),
         asked: StoredProveOptions {
@@ -197,7 +196,7 @@ pub fn certificate(plan: &Scenario, ask: &ProveOptions, proof: &Proof) -> Certif
             fail_fast: proof.scope.fail_fast,
             course: if proof.was_screened { SEARCH_VERSION_WITH_FAULT_SAMPLE } else { SearchVersion::NEWEST as u32 },
             faults_per_hour: ask.faults_per_hour,
-            own: custom_definition_names(&plan.own),
+            own: custom_definition_names(&scenario.own),
         },
         verdict: verdict_json_name(proof.verdict).to_owned(),
         digest: proof.digest.clone(),
@@ -261,8 +260,8 @@ impl Certificate {
                  created it"
             )));
         }
-        let plan = scenario::parse_with("certificate.toml", &self.scenario, (&[], None), own);
-        let plan = plan.map_err(|refused| UnusableCertificate(refused.to_string()))?;
+        let scenario = scenario::parse_with("certificate.toml", &self.scenario, (&[], None), own);
+        let scenario = scenario.map_err(|refused| UnusableCertificate(refused.to_string()))?;
         let asked = &self.asked;
         let kinds = ask::kinds_with(&asked.kinds, own).map_err(|unknown| UnusableCertificate(unknown.to_string()))?;
         let laws = asked
@@ -286,7 +285,7 @@ impl Certificate {
             .or_else(|| self.batches.iter().find_map(|(name, tally)| describe_impossible_run_counts(name, tally)))
         {
             Some(mistake) => Err(UnusableCertificate(mistake)),
-            None => Ok((plan, ask)),
+            None => Ok((scenario, ask)),
         }
     }
 
@@ -308,9 +307,9 @@ impl Certificate {
     /// If a run cannot be completed.
     pub fn prove_again(
         &self,
-        plan: &Scenario,
+        scenario: &Scenario,
         ask: &ProveOptions,
-        work: &mut ExecOptions<'_>,
+        exec: &mut ExecOptions<'_>,
     ) -> Result<Proof, SearchFailure> {
         let screening = if self.asked.course == SEARCH_VERSION_WITH_FAULT_SAMPLE {
             FaultSampleScreening::Allowed
@@ -318,7 +317,7 @@ impl Certificate {
             FaultSampleScreening::Disabled
         };
         let mode = SearchMode { options: self.manner(), screening, depth: FaultAnalysisDepth::Counterexample };
-        search::prove_in_mode(plan, ask, mode, work)
+        search::prove_in_mode(scenario, ask, mode, exec)
     }
 
     /// Whether the original search was out of time when it checked its time limit for the `look`-th time, counted from
@@ -328,19 +327,19 @@ impl Certificate {
     }
 
     /// Returns a message if the certificate's recorded hash does not match its scenario. Simulates nothing.
-    pub fn forged(&self, plan: &Scenario) -> Option<String> {
+    pub fn forged(&self, scenario: &Scenario) -> Option<String> {
         // The embedded scenario always has a `name` key, but the hashed original file may have had none. So also accept
         // the hash of the scenario without that key.
         let unnamed = || {
-            let mut table = plan.table.clone();
+            let mut table = scenario.table.clone();
             table.entries.retain(|(key, _)| key.name != "name");
             scenario::table_hash_hex(&table)
         };
-        let differs = plan.hash != self.hash && unnamed() != self.hash;
+        let differs = scenario.hash != self.hash && unnamed() != self.hash;
         differs.then(|| {
             format!(
                 "the certificate records scenario hash {}, but its embedded scenario has hash {}",
-                self.hash, plan.hash
+                self.hash, scenario.hash
             )
         })
     }

@@ -86,7 +86,6 @@ pub(crate) struct ClientDisruption {
 }
 
 impl ClientDisruption {
-    /// Keeps the longer time at risk of losing requests, and the longer outage, of `self` and `other`.
     pub(crate) fn keep_longer_times(&mut self, other: ClientDisruption) {
         self.time_at_risk = self.time_at_risk.max(other.time_at_risk);
         self.longest_outage = self.longest_outage.max(other.longest_outage);

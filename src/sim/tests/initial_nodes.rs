@@ -19,8 +19,7 @@ nodes = [{ name = "old", version = "OLDEST" }, { name = "closed", cordoned = tru
 fn every_strategy_upgrades_old_and_cordoned_nodes() {
     let mut left_behind = Vec::new();
     for strategy in CATALOG.iter().filter(|it| it.target == TargetVersionUse::Needed && it.entry.name != "plan") {
-        // Give one node the oldest version that the strategy accepts: some platforms allow less skew than Kubernetes
-        // does.
+        // Give one node the oldest version that the strategy accepts. Some allow less skew than Kubernetes does.
         let with = |version| {
             parse("old", &MIXED_VERSION_SCENARIO_TOML.replace("OLDEST", version), &[], Some(strategy.entry.name)).ok()
         };

@@ -104,12 +104,12 @@ proptest! {
 
 #[test]
 fn aggregating_endpoints_of_a_large_workload_does_not_change_the_run() {
-    let plan =
+    let scenario =
         scenario::parse("crowd.toml", LARGE_WORKLOAD_SCENARIO, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
     let mut lost = 0;
     for seed in 1..=2 {
         let [crowded, listed] =
-            [|_: &mut World| {}, World::lists_crowds].map(|change| run_with_modified_world(&plan, seed, change));
+            [|_: &mut World| {}, World::lists_crowds].map(|change| run_with_modified_world(&scenario, seed, change));
         assert_eq!((&crowded.digest, crowded.events), (&listed.digest, listed.events), "seed {seed}");
         let counts = |it: &Requests| (it.sent, it.ok, it.lost, it.in_flight, it.by_cause.clone());
         assert_eq!(counts(&crowded.requests), counts(&listed.requests), "seed {seed}");

@@ -71,33 +71,34 @@ pub(super) fn unintended_differences(variants: &[VariantRuns<'_>]) -> Vec<Settin
 
 /// Each variant's value of every setting whose default differs.
 fn differing_defaults(variants: &[VariantRuns<'_>]) -> BTreeMap<String, Vec<Option<String>>> {
-    let plans = || variants.iter().map(|it| &it.variant.plan);
-    if plans().map(|plan| plan.strategy.name()).collect_set().len() < 2 {
+    let scenarios = || variants.iter().map(|it| &it.variant.plan);
+    if scenarios().map(|scenario| scenario.strategy.name()).collect_set().len() < 2 {
         return BTreeMap::new();
     }
     // Maps each setting's path to two sets of values: those that variants got by default, and those of all variants.
-    let mut seen: BTreeMap<String, (BTreeSet<String>, BTreeSet<String>)> = BTreeMap::new();
-    for plan in plans() {
-        let given = infrastructure_settings(&plan.table);
-        for (path, value) in effective_settings(plan) {
+    let mut values_by_path: BTreeMap<String, (BTreeSet<String>, BTreeSet<String>)> = BTreeMap::new();
+    for scenario in scenarios() {
+        let given = infrastructure_settings(&scenario.table);
+        for (path, value) in effective_settings(scenario) {
             // A value of `TABLE.preset` also counts as given if the scenario uses the shorthand `TABLE = "NAME"`.
             let is_given = given.contains_key(&path) || given.contains_key(path.trim_end_matches(".preset"));
-            let (defaults, all) = seen.entry(path).or_default();
+            let (defaults, all) = values_by_path.entry(path).or_default();
             defaults.extend((!is_given).then(|| value.clone()));
             all.insert(value);
         }
     }
     let follows_varied_preset = |path: &str| {
-        let preset = path.rsplit_once('.').and_then(|(table, _)| seen.get(&format!("{table}.preset")));
+        let preset = path.rsplit_once('.').and_then(|(table, _)| values_by_path.get(&format!("{table}.preset")));
         preset.is_some_and(|(defaults, all)| defaults.len() < 2 && all.len() > 1)
     };
-    let differing = seen.iter().filter(|(path, (defaults, _))| defaults.len() > 1 && !follows_varied_preset(path));
+    let differing =
+        values_by_path.iter().filter(|(path, (defaults, _))| defaults.len() > 1 && !follows_varied_preset(path));
     let mut values = differing.map(|(path, _)| (path.clone(), vec![])).collect_map();
-    for plan in plans() {
-        let mut settings = effective_settings(plan);
+    for scenario in scenarios() {
+        let mut settings = effective_settings(scenario);
         values.iter_mut().for_each(|(path, values)| values.push(settings.remove(path)));
     }
-    merge_paths_into_wildcards(values, seen.keys())
+    merge_paths_into_wildcards(values, values_by_path.keys())
 }
 
 /// Merges the settings that differ in the same way in all node pools, or in all workloads.
@@ -122,18 +123,18 @@ fn merge_paths_into_wildcards<'p>(
 }
 
 /// The infrastructure settings that a scenario is simulated with, including defaults.
-fn effective_settings(plan: &Scenario) -> SettingsByPath {
+fn effective_settings(scenario: &Scenario) -> SettingsByPath {
     let mut sources = Sources::new();
-    let id = sources.add("", scenario::resolved(plan));
+    let id = sources.add("", scenario::resolved(scenario));
     let mut settings = infrastructure_settings(&parse(&sources, id, &Diagnostics::new()));
     // `scenario::resolved` omits the control-plane and node settings whose defaults depend on the upgrade strategy, so
     // read them from the scenario's spec.
-    let plane = &plan.spec.control_plane;
+    let plane = &scenario.spec.control_plane;
     let mut set = |path: &str, value: String| drop(settings.insert(path.to_owned(), value));
     set("cluster.control_plane.managed", plane.managed.to_string());
     set("cluster.control_plane.api_server.liveness_failures", plane.api_server.liveness_failures.to_string());
     set("cluster.control_plane.machine.shutdown_grace", plane.machine.shutdown_grace.to_string());
-    for pool in plan.spec.pools.iter() {
+    for pool in scenario.spec.pools.iter() {
         set(&format!("node_pool.{}.machine.shutdown_grace", pool.name), pool.machine.shutdown_grace.to_string());
     }
     settings
@@ -151,8 +152,7 @@ fn flatten_into_settings(path: String, value: &Value, settings: &mut SettingsByP
     if let ValueKind::Table(table) = &value.kind
         && !table.names().any(|key| DISTRIBUTION_TOML_KEYS.contains(&key))
     {
-        // Skip a node pool's `strategy` key, which is not an infrastructure setting. Under `app`, that key is a
-        // workload's name.
+        // Skip a node pool's `strategy` key: it is no infrastructure setting. Under `app`, it is a workload's name.
         for (key, value) in table.entries.iter().filter(|(key, _)| key.name != "strategy" || path == "app") {
             flatten_into_settings(format!("{path}.{}", key.name), value, settings);
         }

@@ -81,8 +81,7 @@ pub struct Comparison {
     pub pairs: Vec<PairedComparison>,
     /// The variants that are not significantly worse than the top-ranked variant, in the order of the ranking.
     pub ties: Vec<Tie>,
-    /// The settings that differ between variants although the user did not vary them, such as strategy-specific
-    /// defaults.
+    /// The settings that differ between variants although the user did not vary them, such as a strategy's defaults.
     pub differences: Vec<SettingDifference>,
     /// Notes for the reader, one sentence each, on the infrastructure settings that were made equal for all variants
     /// although their strategies have different defaults.
@@ -143,9 +142,9 @@ pub fn compare(
     base: &Scenario,
     variants: &[Variant],
     (seeds, confidence): (u64, f64),
-    work: &mut ExecOptions<'_>,
+    exec: &mut ExecOptions<'_>,
 ) -> Result<Comparison, SearchFailure> {
-    compare_grid(base, variants, &Grid::default(), seeds, confidence, work)
+    compare_grid(base, variants, &Grid::default(), seeds, confidence, exec)
 }
 
 /// Simulates and ranks the variants that [`expand`](crate::scenario::grid::expand) built, like [`compare`].
@@ -158,9 +157,9 @@ pub fn compare_grid(
     grid: &Grid,
     seeds: u64,
     confidence: f64,
-    work: &mut ExecOptions<'_>,
+    exec: &mut ExecOptions<'_>,
 ) -> Result<Comparison, SearchFailure> {
-    compare_risks(base, variants, grid, seeds, confidence, None, work)
+    compare_risks(base, variants, grid, seeds, confidence, None, exec)
 }
 
 /// Ranks variants like [`compare_grid`] or, with `risk`, by the probability that one injected fault does harm.
@@ -174,10 +173,10 @@ pub fn compare_risks(
     seeds: u64,
     confidence: f64,
     risk: Option<&RiskOptions>,
-    work: &mut ExecOptions<'_>,
+    exec: &mut ExecOptions<'_>,
 ) -> Result<Comparison, SearchFailure> {
-    let (review, variants) = &review_variant_assumptions(variants, work.stop)?;
-    let mut runner = BatchRunner::new(work)?;
+    let (review, variants) = &review_variant_assumptions(variants, exec.stop)?;
+    let mut runner = BatchRunner::new(exec)?;
     let all_runs = simulate_variants_on_seeds(variants, &Vec::from_iter(1..=seeds), &mut runner)?;
     let fired = all_runs.iter().flatten().flat_map(|run| &run.fired).map(String::as_str).collect_set();
     let any_upgrades = variants.iter().any(|variant| changes_kubernetes_version(&variant.plan));
@@ -199,7 +198,7 @@ pub fn compare_risks(
         }
     }
     let ranking = ranking::rank_variants(&mut rows, confidence, risk.is_some());
-    let (plan, simulated) =
+    let (scenario, simulated) =
         match rows.first().and_then(|row| Some((row, inputs.iter().find(|it| it.is_same_variant_as(row))?))) {
             Some((row, it)) => (&it.variant.plan, if row.refuted == 0 { Verdict::Holds } else { Verdict::Refuted }),
             None => (base, Verdict::Undecided),
@@ -210,8 +209,8 @@ pub fn compare_risks(
     }
     let monitor = ProgressAndCancellation::new(Some(stop), runner.work_for_nested_search().progress);
     Ok(Comparison {
-        caveats: catch_enumerated_run_failure(|| review.caveats(plan, simulated, monitor))?,
-        existing_problems: sim::pre_upgrade_problems(plan, ENUMERATED_SEED),
+        caveats: catch_enumerated_run_failure(|| review.caveats(scenario, simulated, monitor))?,
+        existing_problems: sim::pre_upgrade_problems(scenario, ENUMERATED_SEED),
         schema: 1,
         scenario: ScenarioId { name: base.name.clone(), hash: base.hash.clone() },
         model_version: MODEL_VERSION.to_owned(),
@@ -236,9 +235,9 @@ pub fn compare_risks(
     })
 }
 
-fn changes_kubernetes_version(plan: &Scenario) -> bool {
-    plan.strategy.entry.target != TargetVersionUse::Ignored
-        && plan.spec.control_plane.from != plan.spec.control_plane.to
+fn changes_kubernetes_version(scenario: &Scenario) -> bool {
+    scenario.strategy.entry.target != TargetVersionUse::Ignored
+        && scenario.spec.control_plane.from != scenario.spec.control_plane.to
 }
 
 /// Simulates one shard's seeds of all variants and stores the results, from which [`compare`] can continue. Returns the
@@ -250,11 +249,11 @@ pub fn run_shard(
     variants: &[Variant],
     seeds: u64,
     part: Shard,
-    work: &mut ExecOptions<'_>,
+    exec: &mut ExecOptions<'_>,
 ) -> Result<u64, SearchFailure> {
     let own = (1..=seeds).filter(|seed| part.shard_contains_seed(*seed)).collect_vec();
-    let (_, variants) = &review_variant_assumptions(variants, work.stop)?;
-    let all_runs = simulate_variants_on_seeds(variants, &own, &mut BatchRunner::new(work)?)?;
+    let (_, variants) = &review_variant_assumptions(variants, exec.stop)?;
+    let all_runs = simulate_variants_on_seeds(variants, &own, &mut BatchRunner::new(exec)?)?;
     Ok(all_runs.iter().map(|runs| runs.len() as u64).sum())
 }
 
@@ -265,18 +264,18 @@ fn review_variant_assumptions(
     stop: &AtomicBool,
 ) -> Result<(AssumptionReview, Vec<Variant>), SearchFailure> {
     // The order in which the variants were given must not affect the result.
-    let mut plans = variants.iter().map(|variant| &variant.plan).collect_vec();
-    plans.dyn_sort_by_key(|&plan| &plan.hash);
+    let mut scenarios = variants.iter().map(|variant| &variant.plan).collect_vec();
+    scenarios.dyn_sort_by_key(|&scenario| &scenario.hash);
     let mut review = AssumptionReview::keeping_assumed_values(ENUMERATED_SEED);
-    for plan in plans {
-        review = catch_enumerated_run_failure(|| AssumptionReview::new(plan, ENUMERATED_SEED, Some(stop)))?;
+    for scenario in scenarios {
+        review = catch_enumerated_run_failure(|| AssumptionReview::new(scenario, ENUMERATED_SEED, Some(stop)))?;
         if review.uses_favorable_infrastructure() {
             break;
         }
     }
-    let basis =
+    let effective =
         |it: &Variant| Variant { name: it.name.clone(), plan: review.scenario_to_simulate(&it.plan).into_owned() };
-    let variants = variants.iter().map(basis).collect_vec();
+    let variants = variants.iter().map(effective).collect_vec();
     Ok((review, variants))
 }
 

@@ -14,8 +14,7 @@ use crate::sim::outcome::Verdict;
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct RiskOptions {
-    /// The options of the fault search that is run for each variant. Its `faults` field is ignored: one fault is
-    /// injected per run.
+    /// The options of each variant's fault search. Their `faults` field is ignored: one fault is injected per run.
     pub proof: ProveOptions,
     /// The component failure rate from which the chances of harm are computed.
     pub failure_rate: FailureRate,
@@ -45,10 +44,11 @@ pub(super) fn measure_single_fault_risk(
 ) -> Result<Option<VariantRisk>, SearchFailure> {
     let ExecOptions { jobs, progress, stop, over, .. } = *outer;
     let progress = |stage: &str, done, of| progress(&format!("{}: {stage}", variant.name), done, of);
-    let mut work = ExecOptions { jobs, progress: &progress, stop, over, journal: &mut NoJournal };
-    let ask = options.proof.for_nested_search();
+    let mut exec = ExecOptions { jobs, progress: &progress, stop, over, journal: &mut NoJournal };
+    let prove_options = options.proof.for_nested_search();
     let mode = SearchMode::to_depth(FaultAnalysisDepth::VulnerableWindows);
-    let Proof { mut risks, stages, verdict, .. } = search_for_violation(&variant.plan, &ask, mode, &mut work)?;
+    let Proof { mut risks, stages, verdict, .. } =
+        search_for_violation(&variant.plan, &prove_options, mode, &mut exec)?;
     risks.assume(options.failure_rate);
     let has_all_chances = risks.flaws.is_empty() == risks.flaw_total.is_none()
         && risks.residual_risks.is_empty() == risks.residual_total.is_none();

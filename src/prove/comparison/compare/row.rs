@@ -160,7 +160,6 @@ pub(super) struct VariantRuns<'a> {
     pub(super) variant: &'a Variant,
     pub(super) grid_cell: &'a Cell,
     pub(super) runs: &'a [RunMetrics],
-    /// The faults that fired during the upgrade in any run of any variant.
     pub(super) faults_fired_in_any_variant: &'a BTreeSet<&'a str>,
     pub(super) skips_upgrade: bool,
 }
@@ -172,11 +171,11 @@ impl VariantRuns<'_> {
 
     /// Summarises the variant's runs. Simulates up to two seeds again to get details for the report.
     pub(super) fn summarize(&self, stop: &AtomicBool) -> Result<VariantResult, SearchFailure> {
-        let (Variant { name, plan }, runs) = (self.variant, self.runs);
-        let is_managed = plan.spec.control_plane.managed;
+        let (Variant { name, plan: scenario }, runs) = (self.variant, self.runs);
+        let is_managed = scenario.spec.control_plane.managed;
         let mean = |sum: f64| sum / runs.len().max(1) as f64;
         let count = |keep: fn(&RunMetrics) -> bool| runs.iter().filter(|run| keep(run)).count() as u64;
-        let pods: u64 = plan.spec.apps.iter().map(|app| u64::from(app.replicas)).sum();
+        let pods: u64 = scenario.spec.apps.iter().map(|app| u64::from(app.replicas)).sum();
         let by_cause = sum_by_key(runs.iter().flat_map(|run| &run.causes).map(|(cause, lost)| (cause.clone(), *lost)));
         let no_return = quantiles::of_integers(&sorted(runs.iter().filter_map(|run| run.no_return)), MEDIAN_QUANTILE);
         let mut sweep = SeedHistograms::default();
@@ -184,8 +183,8 @@ impl VariantRuns<'_> {
         Ok(VariantResult {
             name: name.clone(),
             label: if self.grid_cell.label.is_empty() { name.clone() } else { self.grid_cell.label.clone() },
-            strategy: plan.strategy.name().to_owned(),
-            hash: plan.hash.clone(),
+            strategy: scenario.strategy.name().to_owned(),
+            hash: scenario.hash.clone(),
             settings: self.grid_cell.settings.clone(),
             warnings: self.grid_cell.warnings.clone(),
             holds: count(|run| run.holds),
@@ -214,7 +213,7 @@ impl VariantRuns<'_> {
             front: false,
             mechanism: self.explanation_lines(&by_cause, stop)?,
             by_cause,
-            document: scenario::document(plan),
+            document: scenario::document(scenario),
             levels: self.grid_cell.levels.clone(),
             runs: runs.to_vec(),
         })
@@ -245,8 +244,7 @@ impl VariantRuns<'_> {
 
     fn least_ready_workload(&self) -> Option<(String, f64)> {
         let apps = self.variant.plan.spec.apps.iter();
-        // Each run lists its lowest Ready pod counts in the order of the workloads' names. Put the replica counts in
-        // the same order.
+        // Order the replica counts by workload name, as each run orders its lowest Ready pod counts.
         let replicas = apps.map(|app| (app.name.as_str(), app.replicas)).collect_map();
         let share = |(index, (name, replicas)): (usize, (&str, u32))| {
             let least = self.runs.iter().filter_map(|run| run.ready.get(index)).min()?;
