@@ -177,8 +177,8 @@ pub static CATALOG: &[StaticCheck] = &[
 ];
 
 /// Runs all static checks and returns their findings, in the order of [`CATALOG`].
-pub fn all(plan: &Scenario) -> Vec<StaticFinding> {
-    let index = ScenarioIndex::new(plan);
+pub fn all(scenario: &Scenario) -> Vec<StaticFinding> {
+    let index = ScenarioIndex::new(scenario);
     let found = |rule: &StaticCheck| {
         let name = rule.name;
         (rule.check)(&index).into_iter().map(move |(message, help)| StaticFinding { rule: name, message, help })
@@ -187,17 +187,13 @@ pub fn all(plan: &Scenario) -> Vec<StaticFinding> {
 }
 
 fn workloads_with_clients<'p>(index: &ScenarioIndex<'p>) -> impl Iterator<Item = (AppId, &'p AppSpec)> {
-    index.plan.spec.apps.entries().filter(|(id, _)| index.has_clients(*id))
+    index.scenario.spec.apps.entries().filter(|(id, _)| index.has_clients(*id))
 }
 
 /// The message and the suggested fix for each problem that a static check finds.
 type MessagesWithFixes = Vec<(String, String)>;
 
-fn message_with_fix_text(message: String, help: &str) -> (String, String) {
-    (message, help.to_owned())
-}
-
-/// A message about a workload, with the fix that `run` would suggest for this cause.
+/// Pairs `message` with the fix that `rollproof run` would suggest for this workload and cause.
 fn message_with_fix(index: &ScenarioIndex<'_>, app: AppId, cause: Cause, message: String) -> (String, String) {
     (message, format!("fix: {}", index.remedy_for_causes(Some(app), &[cause]).summary()))
 }
@@ -214,41 +210,35 @@ fn check_workloads_with_clients(
 }
 
 fn check_no_clients(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    let plan = index.plan;
-    let served = plan.spec.apps.iter().find(|app| app.replicas > 0).filter(|_| plan.spec.groups.is_empty());
+    let scenario = index.scenario;
+    let served = scenario.spec.apps.iter().find(|app| app.replicas > 0).filter(|_| scenario.spec.groups.is_empty());
     let message = "the scenario defines no client traffic, so request loss is not tested".to_owned();
-    served
-        .map(|app| (message, format!("add an [app.{}.traffic.users] table with the keys `from` and `rps`", app.name)))
-        .into_iter()
-        .collect_vec()
+    let help = |name| format!("add an [app.{name}.traffic.users] table with the keys `from` and `rps`");
+    Vec::from_iter(served.map(|app| (message, help(&app.name))))
 }
 
 /// Reports the new node requirements of the Kubernetes versions that the upgrade reaches. Skipped for a managed control
 /// plane, whose provider also supplies the node images.
 fn check_node_requirements(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    let plan = index.plan;
-    let plane = &plan.spec.control_plane;
+    let plane = &index.scenario.spec.control_plane;
     let crossed =
         host_requirements().filter(|need| !plane.from.at_least(1, need.minor) && plane.to.at_least(1, need.minor));
     let found = |need: &HostRequirement| {
-        message_with_fix_text(format!("starting with Kubernetes 1.{}, {}", need.minor, need.what), need.help)
+        (format!("starting with Kubernetes 1.{}, {}", need.minor, need.what), need.help.to_owned())
     };
     crossed.filter(|_| !plane.managed).map(found).collect_vec()
 }
 
 fn check_no_pre_stop(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     check_workloads_with_clients(index, Cause::NoPreStop, |id, app| {
-        (index.shutdown_delay(id).is_zero()
-            && !index.is_cluster_dns(id)
-            && !index.is_pod_shutdown_irrelevant_to_clients(id)
-            && app.on_sigterm != OnSigterm::Ignore)
-            .then(|| {
-                format!(
-                    "workload `{}` has no preStop hook, so a terminating pod stops listening while kube-proxy still \
+        let exits_at_once = index.shutdown_delay(id).is_zero() && app.on_sigterm != OnSigterm::Ignore;
+        (exits_at_once && !index.is_cluster_dns(id) && !index.is_pod_shutdown_irrelevant_to_clients(id)).then(|| {
+            format!(
+                "workload `{}` has no preStop hook, so a terminating pod stops listening while kube-proxy still \
                  routes requests to it",
-                    app.name
-                )
-            })
+                app.name
+            )
+        })
     })
 }
 
@@ -305,10 +295,10 @@ fn check_pdbs(
     applies: fn(u32, u32) -> bool,
     problem: &str,
 ) -> MessagesWithFixes {
-    let spec = &index.plan.spec;
+    let spec = &index.scenario.spec;
     let found = |budget: &PdbSpec| {
         let is_evicted = |app: &&AppId| {
-            !spec.apps[**app].is_daemon() && !index.plan.layout.operators.deletes_pods_on_eviction(**app)
+            !spec.apps[**app].is_daemon() && !index.scenario.layout.operators.deletes_pods_on_eviction(**app)
         };
         let evicted = *budget.apps.iter().find(is_evicted)?;
         let pods = budget.apps.iter().map(|app| spec.apps[*app].replicas).sum();
@@ -319,7 +309,7 @@ fn check_pdbs(
 }
 
 fn check_pdb_allows_no_eviction(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    let objective = &index.plan.objective;
+    let objective = &index.scenario.objective;
     let must = objective.completion == Completion::MustComplete && objective.laws.contains(&laws::COMPLETION);
     let conflict = if must { ", but the objective requires the upgrade to complete" } else { "" };
     let problem = format!("blocks every eviction even when all pods are healthy{conflict}");
@@ -332,7 +322,7 @@ fn check_pdb_allows_all_evictions(index: &ScenarioIndex<'_>) -> MessagesWithFixe
 }
 
 fn check_drain_refuses_pods(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    let Some(drain) = kubectl_drain_settings(&index.plan.strategy.values) else { return Vec::new() };
+    let Some(drain) = kubectl_drain_settings(&index.scenario.strategy.values) else { return Vec::new() };
     let refused = |(id, app): (AppId, &AppSpec)| {
         let (why, cause) = if app.local_data && !drain.delete_emptydir_data {
             ("the pod has an emptyDir volume and --delete-emptydir-data is not set", Cause::EmptyDir)
@@ -344,14 +334,14 @@ fn check_drain_refuses_pods(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
         let message = format!("`kubectl drain` fails on every node that runs a pod of `{}`: {why}", app.name);
         Some(message_with_fix(index, id, cause, message))
     };
-    let evicted = index.plan.spec.apps.entries().filter(|(_, app)| !app.is_daemon() && app.replicas > 0);
+    let evicted = index.scenario.spec.apps.entries().filter(|(_, app)| !app.is_daemon() && app.replicas > 0);
     evicted.filter_map(refused).collect_vec()
 }
 
 fn check_bare_pods(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    // If the drain refuses to evict the pods, another rule reports those pods.
-    let is_evicted = kubectl_drain_settings(&index.plan.strategy.values).is_none_or(|drain| drain.force);
-    let bare = index.plan.spec.apps.entries().filter(|(_, app)| app.keeper == PodController::Nobody && is_evicted);
+    // Without `--force`, the drain refuses bare pods, and the `drain-refuses-pods` check reports them instead.
+    let is_evicted = kubectl_drain_settings(&index.scenario.strategy.values).is_none_or(|drain| drain.force);
+    let bare = index.scenario.spec.apps.entries().filter(|(_, app)| app.keeper == PodController::Nobody && is_evicted);
     let message = |app: &AppSpec| {
         format!("the pods of `{}` have no controller, so they are not recreated after eviction", app.name)
     };
@@ -359,9 +349,9 @@ fn check_bare_pods(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
 }
 
 fn check_local_volume(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    let plan = index.plan;
-    let bound = plan.spec.apps.entries().filter(|(_, app)| app.volume.is_some_and(|volume| volume.on_node));
-    let (strategy, is_replaced) = (plan.strategy.name(), plan.strategy.entry.replaces_machines());
+    let scenario = index.scenario;
+    let bound = scenario.spec.apps.entries().filter(|(_, app)| app.volume.is_some_and(|volume| volume.on_node));
+    let (strategy, is_replaced) = (scenario.strategy.name(), scenario.strategy.entry.replaces_machines());
     let message = |app: &AppSpec| match (is_replaced, app.is_stateful() && app.replicas > 1) {
         (true, _) => Some(format!(
             "workload `{}` uses a local volume and strategy `{strategy}` replaces nodes, so the pod stays Pending \
@@ -406,52 +396,50 @@ fn check_ready_before_serving(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     workloads_with_clients(index).filter_map(found).collect_vec()
 }
 
-fn check_operator_pdbs(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
+/// Applies a static check to each replicated application. The message says that its main workload has `problem`.
+fn check_replicated_apps(
+    index: &ScenarioIndex<'_>,
+    find_cause: fn(&ScenarioIndex<'_>, &ReplicatedApp) -> Option<Cause>,
+    problem: &str,
+) -> MessagesWithFixes {
     let found = |application: &ReplicatedApp| {
-        let (app, cause) = (application.app, operators::permanent_drain_block_cause(index, application)?);
-        let message =
-            format!("workload `{}` blocks every drain of its node: {}", index.app(app).name, explanation_clause(cause));
+        let (app, cause) = (application.app, find_cause(index, application)?);
+        let (initial, rest) = cause.description().explanation.trim_end_matches('.').split_at(1);
+        let message = format!("workload `{}` {problem}: {}{rest}", index.app(app).name, initial.to_lowercase());
         Some(message_with_fix(index, app, cause, message))
     };
-    index.plan.layout.operators.applications.iter().filter_map(found).collect_vec()
+    index.scenario.layout.operators.applications.iter().filter_map(found).collect_vec()
+}
+
+fn check_operator_pdbs(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
+    check_replicated_apps(index, operators::permanent_drain_block_cause, "blocks every drain of its node")
 }
 
 fn check_app_quorums(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    let found = |application: &ReplicatedApp| {
-        let (app, cause) = (application.app, operators::quorum_weakness_cause(index, application)?);
-        let message = format!("workload `{}` can lose its quorum: {}", index.app(app).name, explanation_clause(cause));
-        Some(message_with_fix(index, app, cause, message))
-    };
-    index.plan.layout.operators.applications.iter().filter_map(found).collect_vec()
-}
-
-fn explanation_clause(cause: Cause) -> String {
-    let (first, rest) = cause.description().explanation.trim_end_matches('.').split_at(1);
-    first.to_lowercase() + rest
+    check_replicated_apps(index, operators::quorum_weakness_cause, "can lose its quorum")
 }
 
 fn check_eviction_webhooks(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     let found = |(id, webhook): (WebhookId, &WebhookSpec)| {
         let name = &webhook.name;
-        match index.plan.layout.operators.eviction_hooks.iter().find(|hook| hook.webhook == id) {
+        match index.scenario.layout.operators.eviction_hooks.iter().find(|hook| hook.webhook == id) {
             Some(hook) => (hook.response == EvictionHookResponse::Deny).then(|| {
                 let message = format!("webhook `{name}` denies evictions with an error that some tools do not retry");
                 message_with_fix(index, webhook.app, Cause::EvictionDenied, message)
             }),
             None => webhook.rules.iter().any(|rule| rule.resource == "pods/eviction").then(|| {
-                message_with_fix_text(
-                    format!("webhook `{name}` intercepts evictions, and is simulated as admitting all of them"),
-                    "if it denies some, describe that in its `evictions` table; see `rollproof guide operators`",
-                )
+                let help = "if it denies some, describe that in its `evictions` table; see `rollproof guide operators`";
+                let message =
+                    format!("webhook `{name}` intercepts evictions, and is simulated as admitting all of them");
+                (message, help.to_owned())
             }),
         }
     };
-    index.plan.spec.webhooks.entries().filter_map(found).collect_vec()
+    index.scenario.spec.webhooks.entries().filter_map(found).collect_vec()
 }
 
 fn check_drain_capacity(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    let plan = index.plan;
-    let spec = &plan.spec;
+    let spec = &index.scenario.spec;
     let tight = |(id, pool): (crate::world::ids::PoolId, &crate::world::spec::PoolSpec)| {
         if !pool.runs_apps || !pool.upgrade || pool.count < 2 {
             return None;
@@ -462,7 +450,7 @@ fn check_drain_capacity(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
         };
         let here = spec.apps.iter().filter(only_here);
         let left = u64::from(pool.count - 1);
-        // A DaemonSet's pod is not rescheduled, so it needs no capacity elsewhere.
+        // A DaemonSet's pod on the drained node is not rescheduled, so it needs no capacity on the remaining nodes.
         let pods = |app: &AppSpec| match app.is_daemon() {
             true => u64::from(app.replicas).min(left),
             false => u64::from(app.replicas),
@@ -476,42 +464,30 @@ fn check_drain_capacity(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
             pool.name, left
         );
         full.then(|| {
-            message_with_fix_text(
-                message,
-                "add a node to the pool, or use a strategy that adds a surge node before each drain",
-            )
+            (message, "add a node to the pool, or use a strategy that adds a surge node before each drain".to_owned())
         })
     };
     spec.pools.entries().filter_map(tight).collect_vec()
 }
 
 fn check_etcd_failure_tolerance(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    let plan = index.plan;
-    let voters = plan.spec.control_plane.replicas;
-    if plan.spec.control_plane.managed || voters == 0 || (voters - 1) / 2 >= 2 {
+    let voters = index.scenario.spec.control_plane.replicas;
+    if index.scenario.spec.control_plane.managed || voters == 0 || (voters - 1) / 2 >= 2 {
         return Vec::new();
     }
     let message = match voters {
-        1 | 2 => {
-            format!(
-                "etcd has only {voters} voting member{}, so it loses quorum whenever one member is down",
-                if voters == 1 { "" } else { "s" }
-            )
-        }
+        1 => "etcd has only 1 voting member, so it loses quorum whenever one member is down".to_owned(),
+        2 => "etcd has only 2 voting members, so it loses quorum whenever one member is down".to_owned(),
         _ => format!(
             "etcd has {voters} voting members, so one more failure while a control-plane node is being replaced \
              breaks quorum"
         ),
     };
-    vec![message_with_fix_text(
-        message,
-        "use five control-plane nodes, so that etcd tolerates one failure during the upgrade",
-    )]
+    vec![(message, "use five control-plane nodes, so that etcd tolerates one failure during the upgrade".to_owned())]
 }
 
 fn check_tcp_health_check(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    let plan = index.plan;
-    let plane = &plan.spec.control_plane;
+    let plane = &index.scenario.spec.control_plane;
     if plane.load_balancer.check != HealthCheck::Tcp || plane.api_server.shutdown_delay.is_zero() {
         return Vec::new();
     }
@@ -520,8 +496,5 @@ fn check_tcp_health_check(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
          shutdown delay ({})",
         plane.api_server.shutdown_delay
     );
-    vec![message_with_fix_text(
-        message,
-        "make the API load balancer check /readyz: load_balancer = { check = \"readyz\" }",
-    )]
+    vec![(message, "make the API load balancer check /readyz: load_balancer = { check = \"readyz\" }".to_owned())]
 }

@@ -49,20 +49,17 @@ fn events_before_violation(finished: &FinishedRun, reason: &Reason) -> Vec<Causa
     let Some(trace) = finished.trace.as_ref().filter(|_| reason.law == laws::NO_EXPOSURE) else {
         return chain_to_first_violation(finished, reason);
     };
-    // Explain the longest period at risk of dropping requests: the first often lasts under a millisecond.
+    // Explain the longest period at risk of dropping requests. The first one often lasts under a millisecond.
     let mut steps = match longest_request_risk_period(trace) {
         Some((_, period)) => causal_chain(trace, period.start_event_index),
         None => chain_to_first_violation(finished, reason),
     };
-    steps.extend(
-        PropagationOutage::find_in(trace)
-            .into_iter()
-            .flat_map(|unheard| explain_longest_period_at_risk(trace, unheard)),
-    );
+    if let Some(outage) = PropagationOutage::find_in(trace) {
+        steps.extend(explain_longest_period_at_risk(trace, outage));
+    }
     steps
 }
 
-/// The part of the causal chain that leads up to the first violation.
 pub(super) fn chain_to_first_violation(finished: &FinishedRun, reason: &Reason) -> Vec<CausalStep> {
     let Some(trace) = &finished.trace else { return Vec::new() };
     let after = |record: &&Record| record.at.secs_f64() + 1e-9 >= reason.at_s;
@@ -79,7 +76,7 @@ pub(super) fn chain_to_first_violation(finished: &FinishedRun, reason: &Reason) 
 
 /// Whether a trace event is an instance of the violation `reason`. `cause` is the loss cause of a `no-loss` violation.
 fn event_shows_violation(reason: &Reason, cause: Option<LossCause>, fact: &Fact) -> bool {
-    // Each loss cause is reported as a separate violation, so ignore losses with another cause.
+    // Each cause of lost requests is reported as its own violation, so a loss with another cause is not this violation.
     let is_another = matches!(fact, Fact::RequestsLost { loss, .. }
         if reason.law == laws::NO_LOSS && cause != Some(*loss));
     reason.law != LIMIT && !is_another && laws::can_violate(&reason.law, fact)
@@ -87,22 +84,16 @@ fn event_shows_violation(reason: &Reason, cause: Option<LossCause>, fact: &Fact)
 
 /// The causal chain that ends with trace record `last_record_index`, shortened to its root cause and its final events.
 fn causal_chain(trace: &Trace, last_record_index: usize) -> Vec<CausalStep> {
-    let places = tell::causal_chain_indices(trace, last_record_index);
-    let cut = places.len().saturating_sub(MAX_CAUSAL_CHAIN_EVENTS);
+    let record_indices = tell::causal_chain_indices(trace, last_record_index);
+    let cut = record_indices.len().saturating_sub(MAX_CAUSAL_CHAIN_EVENTS);
     let mut steps = Vec::new();
-    for (index, place) in places.iter().enumerate() {
-        if (1..=cut).contains(&index) {
-            if index == 1 {
-                steps.push(CausalStep {
-                    depth: 1,
-                    text: format!("... {cut} intermediate events omitted"),
-                    reference: None,
-                });
-            }
-            continue;
+    for (position, index) in record_indices.iter().enumerate() {
+        if position == 0 || position > cut {
+            steps.push(causal_chain_step(trace, *index, steps.len().min(MAX_CAUSAL_CHAIN_INDENT)));
+        } else if position == 1 {
+            let text = format!("... {cut} intermediate events omitted");
+            steps.push(CausalStep { depth: 1, text, reference: None });
         }
-        let depth = steps.len().min(MAX_CAUSAL_CHAIN_INDENT);
-        steps.push(causal_chain_step(trace, *place, depth));
     }
     steps
 }
@@ -113,37 +104,32 @@ fn causal_chain_step(trace: &Trace, record_index: usize, depth: usize) -> Causal
     CausalStep { depth, text, reference: reference(&record.fact) }
 }
 
-/// Explains the longest period at risk of dropping requests. Says which component on the path of pod status updates was
-/// down and why, and when the outage and the risk ended.
-fn explain_longest_period_at_risk(
-    trace: &Trace,
-    PropagationOutage { risk_period: exposure, outage_period: absence }: PropagationOutage,
-) -> Vec<CausalStep> {
+/// Explains a period at risk of dropping requests that an outage prolonged. Names the component that could not pass on
+/// pod status updates, why it was down, and when the outage and the risk ended.
+fn explain_longest_period_at_risk(trace: &Trace, found: PropagationOutage) -> Vec<CausalStep> {
+    let PropagationOutage { risk_period, outage_period } = found;
     let text = format!(
         "the longest period at risk of dropping requests lasted {:.1} s; during that period:",
-        exposure.duration(trace).as_secs_f64()
+        risk_period.duration(trace).as_secs_f64()
     );
     let mut steps = vec![CausalStep { depth: 0, text, reference: None }];
     steps.extend(
-        causal_chain(trace, absence.start_event_index)
+        causal_chain(trace, outage_period.start_event_index)
             .into_iter()
             .map(|step| CausalStep { depth: step.depth + 1, ..step }),
     );
-    let ends = [absence.end_event_index, exposure.last_api_timeout(trace), exposure.end_event_index]
-        .into_iter()
-        .flatten()
-        .collect_set();
-    steps.extend(ends.into_iter().map(|place| causal_chain_step(trace, place, 1)));
+    let ends = [outage_period.end_event_index, risk_period.last_api_timeout(trace), risk_period.end_event_index];
+    steps.extend(ends.into_iter().flatten().collect_set().into_iter().map(|index| causal_chain_step(trace, index, 1)));
     steps
 }
 
 /// The chain of events behind each etcd member that is down, followed by the loss of quorum.
 fn explain_quorum_loss(trace: &Trace, last_record_index: usize) -> Vec<CausalStep> {
     let mut down = BTreeMap::new();
-    for (place, record) in trace.records[..=last_record_index].iter().enumerate() {
+    for (record_index, record) in trace.records[..=last_record_index].iter().enumerate() {
         match record.fact {
             Fact::MemberStopped { member } => {
-                down.insert(member, place);
+                down.insert(member, record_index);
             }
             Fact::MemberStarted { member } => {
                 down.remove(&member);
@@ -155,9 +141,9 @@ fn explain_quorum_loss(trace: &Trace, last_record_index: usize) -> Vec<CausalSte
     stops.dyn_sort();
     let mut steps = Vec::new();
     for stop in stops {
-        let places = tell::causal_chain_indices(trace, stop);
-        let telling = |place: &&usize| {
-            let fact = trace.records[**place].fact;
+        let record_indices = tell::causal_chain_indices(trace, stop);
+        let is_relevant = |record_index: &&usize| {
+            let fact = trace.records[**record_index].fact;
             matches!(
                 fact,
                 Fact::StepBegan { .. }
@@ -167,12 +153,9 @@ fn explain_quorum_loss(trace: &Trace, last_record_index: usize) -> Vec<CausalSte
                     | Fact::MemberStopped { .. }
             )
         };
-        let places = places.iter().filter(telling);
-        steps.extend(
-            places
-                .enumerate()
-                .map(|(depth, place)| causal_chain_step(trace, *place, depth.min(MAX_CAUSAL_CHAIN_INDENT))),
-        );
+        for (depth, record_index) in record_indices.iter().filter(is_relevant).enumerate() {
+            steps.push(causal_chain_step(trace, *record_index, depth.min(MAX_CAUSAL_CHAIN_INDENT)));
+        }
     }
     let depth = steps.last().map_or(0, |step: &CausalStep| (step.depth + 1).min(MAX_CAUSAL_CHAIN_INDENT));
     steps.push(causal_chain_step(trace, last_record_index, depth));
@@ -182,19 +165,16 @@ fn explain_quorum_loss(trace: &Trace, last_record_index: usize) -> Vec<CausalSte
 /// Explains what blocked an upgrade that did not complete.
 fn explain_blocked_upgrade(finished: &FinishedRun) -> Vec<CausalStep> {
     let Some(trace) = &finished.trace else { return Vec::new() };
-    let is_step = |place: &usize| matches!(trace.records[*place].fact, Fact::StepBegan { .. });
+    let is_step = |record_index: &usize| matches!(trace.records[*record_index].fact, Fact::StepBegan { .. });
     let refused = last_refused_eviction(trace);
-    // Several nodes may be draining at once, so prefer the phase that led to the refused eviction.
-    let own = refused.and_then(|place| tell::causal_chain_indices(trace, place).into_iter().find(is_step));
+    // Several nodes may be draining at once, so prefer the upgrade phase that led to the refused eviction.
+    let own = refused.and_then(|index| tell::causal_chain_indices(trace, index).into_iter().find(is_step));
     let began = own.or_else(|| (0..trace.records.len()).rfind(is_step));
-    let mut steps = began.into_iter().map(|place| causal_chain_step(trace, place, 0)).collect_vec();
-    steps.extend(refused.map(|place| causal_chain_step(trace, place, 1)));
+    let mut steps = began.into_iter().map(|index| causal_chain_step(trace, index, 0)).collect_vec();
+    steps.extend(refused.map(|index| causal_chain_step(trace, index, 1)));
     if let Some(blocker) = &finished.outcome.upgrade.blocker {
-        steps.push(CausalStep {
-            depth: steps.len().min(MAX_CAUSAL_CHAIN_INDENT),
-            text: format!("the upgrade is blocked: {blocker}"),
-            reference: None,
-        });
+        let text = format!("the upgrade is blocked: {blocker}");
+        steps.push(CausalStep { depth: steps.len().min(MAX_CAUSAL_CHAIN_INDENT), text, reference: None });
     }
     steps
 }

@@ -45,28 +45,28 @@ use std::sync::atomic::Ordering;
 
 use serde::Serialize;
 
+#[cfg(feature = "cli")]
+// The names of earlier releases.
+pub use self::{PatchTrial as Trial, PatchVerdicts as Verified};
 use super::advise::{Advice, AdvisedChange, RemainingProblem, SeedResults};
-use super::explore::search::ENUMERATED_SEED;
+use super::options::ENUMERATED_SEED;
 use super::remedies::change::CUSTOM_RESOURCE_FIELD_PLACEHOLDER;
 use super::review::{self, AssumptionReview};
-use super::stored::batch::{BatchRunner, ExecOptions, SearchFailure, catch_run_failure};
-#[cfg(feature = "cli")]
-use crate::base::Version;
-use crate::base::{Collect, DynSort};
+use super::runs::batch::{
+    BatchRunner, ExecOptions, SearchFailure, catch_enumerated_run_failure, catch_run_failure, run_seed_with_detail,
+};
+use crate::base::{Collect, DynSort, Version};
 use crate::config::Setting;
 use crate::import::patch::{
-    APPLY_SCRIPT_FILE_NAME, PatchDraft, PatchOutcome as Planned, SettingChangeRequest, patch_folder_files, plan_patches,
+    APPLY_SCRIPT_FILE_NAME, PatchDraft, PatchOutcome, SettingChangeRequest, patch_folder_files, plan_patches,
 };
 use crate::import::{Imported, InputFiles, Options, UnusableInput, import};
 use crate::scenario::{self, Scenario};
 use crate::sim::caveats::Caveats;
 use crate::sim::findings::Finding;
 use crate::sim::outcome::Verdict;
-use crate::sim::{self, Outcome, OutcomeDetailLevel, RunOptions};
+use crate::sim::{Outcome, OutcomeDetailLevel, RunOptions};
 use crate::strategy::catalog::CATALOG;
-
-// The names of earlier releases.
-pub use self::{PatchTrial as Trial, PatchVerdicts as Verified};
 
 /// The changes of an [`Advice`] as Kubernetes patches.
 #[derive(Clone, Debug, Serialize)]
@@ -76,7 +76,7 @@ pub struct Patch {
     pub included: Vec<String>,
     /// The suggested fixes that this patch cannot make, which the user must apply by hand.
     pub manual: Vec<ManualChange>,
-    /// What to check before the patch is merged.
+    /// Reminders of what the user should check before merging the manifest patch.
     pub notes: Vec<Note>,
     /// The workloads whose pods are replaced when the patch is applied, such as `Deployment shop/web`.
     pub restarts: Vec<String>,
@@ -106,15 +106,15 @@ pub struct Note {
     pub message: String,
 }
 
-/// The verdicts on the patched manifests.
+/// The results of simulating the manifests once the patch is applied, without and with the manual changes.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct PatchVerdicts {
     /// The result with only the patch applied.
     #[serde(flatten)]
     pub patch_only: PatchTrial,
-    /// The simulation result with the patch and the manual changes applied. `None` if there are no manual changes, or
-    /// if they do not apply to the patched scenario.
+    /// The result with both the patch and the manual changes applied. `None` if there are no manual changes, or if they
+    /// would make the patched scenario invalid.
     pub with_manual: Option<PatchTrial>,
 }
 
@@ -122,7 +122,7 @@ pub struct PatchVerdicts {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct PatchTrial {
-    /// The verdict that [`review::run`], and thus `rollproof run`, reports for `seed`.
+    /// The verdict that `rollproof run` gives for the patched scenario with `seed`.
     pub verdict: Verdict,
     /// The first seed on which the patched scenario fails, or 1 if it fails on none.
     pub seed: u64,
@@ -133,7 +133,7 @@ pub struct PatchTrial {
     pub affected: Vec<String>,
     /// Why the verdict is not `holds`. The wording may change between releases.
     pub reason: Option<String>,
-    /// The unsimulated input and assumed values that limit the verdict.
+    /// What the verdict does not cover: manifest contents that could not be simulated, and values that were assumed.
     #[serde(skip)]
     pub caveats: Caveats,
     /// The problems that the run with `seed` shows.
@@ -156,8 +156,8 @@ impl Patch {
         Ok(Patch::from_draft(advice, plan_patches(files, options, scenario.spec.control_plane.from, &requests)?))
     }
 
-    /// Like [`Patch::new`], for files in which the workloads have other names. `path` translates a change's path.
-    /// If the files cannot be imported, all changes are manual.
+    /// Like [`Patch::new`], for manifests in which the workloads have other names than in the scenario. `path` returns
+    /// a change's scenario key with the manifests' name. If the files cannot be imported, all changes are manual.
     #[cfg(feature = "cli")]
     pub(crate) fn with_renamed_workloads(
         advice: &Advice,
@@ -175,9 +175,9 @@ impl Patch {
         let (mut included, mut manual) = (Vec::new(), Vec::new());
         for (index, change) in advice.changes.iter().enumerate() {
             let instruction = match draft.outcomes.get(index) {
-                Some(Planned::Patched) => None,
-                Some(Planned::Manual(instruction)) => Some(instruction.clone()),
-                Some(Planned::NoMatchingField) | None => Some(
+                Some(PatchOutcome::Patched) => None,
+                Some(PatchOutcome::Manual(instruction)) => Some(instruction.clone()),
+                Some(PatchOutcome::NoMatchingField) | None => Some(
                     operator_edit_instruction(change, advice)
                         .unwrap_or_else(|| manual_change_instruction(change, &advice.strategy)),
                 ),
@@ -201,10 +201,10 @@ impl Patch {
         patch_folder_files(&self.draft.files, &manual)
     }
 
-    /// The name of the script among [`Patch::files`].
+    /// The file name of the script in [`Patch::files`] that applies the patch with kubectl.
     pub const SCRIPT: &'static str = APPLY_SCRIPT_FILE_NAME;
 
-    /// The kubectl commands of the script, for files in `folder`.
+    /// The kubectl commands that apply the patch, as argument lists. `folder` is where [`Patch::files`] were written.
     pub fn kubectl_commands(&self, folder: &std::path::Path) -> Vec<Vec<String>> {
         let command = |file: &crate::import::patch::PatchFile| {
             let path = folder.join(&file.name).to_string_lossy().into_owned();
@@ -213,22 +213,22 @@ impl Patch {
         self.draft.files.iter().map(command).collect_vec()
     }
 
-    /// The input files that contain objects. Empty if the objects come from a live cluster or a dump of one.
+    /// The paths of the imported manifest files. Empty if the objects came from a live cluster or a dump of one.
     pub fn sources(&self) -> &[String] {
         &self.draft.source_files
     }
 
-    /// Imports the input with the patch applied.
+    /// Imports the manifests again, with the patch applied.
     ///
     /// # Errors
-    /// If `options` differ from those of [`Patch::new`] and do not match the input.
+    /// If `options` differ from those of [`Patch::new`] and do not match the manifests.
     pub fn import(&self, options: &Options) -> Result<Imported, UnusableInput> {
         import(&self.draft.patched_input, options)
     }
 
     /// Simulates `patched`, the scenario of [`Patch::import`], on seeds 1 to `seeds`, without and with the manual
-    /// changes. Once [`ExecOptions::over`] is true, it simulates no further seeds but the first, and each [`PatchTrial`] counts
-    /// those that ran.
+    /// changes. Once [`ExecOptions::over`] is true, it simulates no further seeds but the first, and each
+    /// [`PatchTrial`] counts those that ran.
     ///
     /// # Errors
     /// If a run is stopped or cannot finish.
@@ -236,9 +236,9 @@ impl Patch {
         &self,
         patched: &Scenario,
         seeds: u64,
-        work: &mut ExecOptions<'_>,
+        exec: &mut ExecOptions<'_>,
     ) -> Result<PatchVerdicts, SearchFailure> {
-        let runner = BatchRunner::new(work)?;
+        let runner = BatchRunner::new(exec)?;
         let patch_only = PatchTrial::run_seeds(patched, seeds, &runner)?;
         let sets = self.manual.iter().map(|change| format!("{}={}", change.path, change.value)).collect_vec();
         let complete =
@@ -250,15 +250,15 @@ impl Patch {
 }
 
 fn to_patch_request(path: String, change: &AdvisedChange) -> SettingChangeRequest {
-    // An operator would undo a patch of its own objects, so request such a change with an empty path, which is never
-    // patched.
+    // An operator would undo a patch of the objects that it manages. Give such a change an empty path, which matches no
+    // field and so becomes a manual change.
     SettingChangeRequest {
         path: if change.field == CUSTOM_RESOURCE_FIELD_PLACEHOLDER { String::new() } else { path },
         value: change.value.clone(),
     }
 }
 
-/// The instruction for a change to an operator's custom resource or webhook. The fix's summary names the field.
+/// The manual instruction for a change to an operator's custom resource or webhook. `None` for any other change.
 fn operator_edit_instruction(change: &AdvisedChange, advice: &Advice) -> Option<String> {
     let is_operators = change.field == CUSTOM_RESOURCE_FIELD_PLACEHOLDER || change.path.starts_with("webhook.");
     let fix = advice.fixes.iter().find(|fix| is_operators && fix.paths.contains(&change.path))?;
@@ -275,26 +275,21 @@ struct SeedResult {
 
 impl SeedResult {
     fn from_run(seed: u64, outcome: Outcome) -> SeedResult {
-        let figures = SeedResults {
-            lost: outcome.requests.lost,
-            exposed_s: outcome.requests.exposed_s,
-            seconds: outcome.upgrade.seconds,
-            extra_node_hours: outcome.cost.extra_node_hours,
-            ..SeedResults::default()
-        };
+        let metrics = SeedResults::from_run(&outcome);
         let by_app = outcome.requests.by_app.into_iter();
         let affected =
             by_app.filter(|(_, share)| share.lost > 0 || share.exposed_s > 0.0).map(|(name, _)| name).collect_vec();
-        SeedResult { seed, verdict: outcome.verdict, metrics: figures, affected_workloads: affected }
+        SeedResult { seed, verdict: outcome.verdict, metrics, affected_workloads: affected }
     }
 }
 
 impl PatchTrial {
-    /// Replaces the verdict in `advice` by this result for the patched manifests, if the two differ. The advice's own
-    /// verdict came from an edited scenario, not from the manifests.
+    /// Makes `advice` report this result for the patched manifests, if the two verdicts differ. The advice's own
+    /// verdict came from an edited scenario, whereas the user applies the manifests.
     pub fn correct(&self, advice: &mut Advice) {
         advice.out_of_time |= self.figures.seeds < advice.after.seeds;
-        // Keep the verdict of a timed-out search for fixes: it may have failed on a seed not simulated with the patch.
+        // If the search for fixes ran out of time, it may have failed on a seed that was never simulated with the
+        // patch. Its verdict is then kept.
         let has_other_seeds = advice.out_of_time
             && (advice.verdict == Verdict::Refuted || advice.after.failing > 0 && self.verdict == Verdict::Holds);
         if advice.verdict != self.verdict && !has_other_seeds {
@@ -304,11 +299,11 @@ impl PatchTrial {
         }
     }
 
-    /// Simulates the scenario on `seeds` seeds. A cluster that never becomes healthy, for example because the new
-    /// replicas do not fit, counts as refuted.
-    fn run_seeds(plan: &Scenario, seeds: u64, runner: &BatchRunner<'_, '_>) -> Result<PatchTrial, SearchFailure> {
+    /// Simulates the scenario on seeds 1 to `seeds`. If the cluster never becomes healthy, for example because the new
+    /// replicas do not fit, all seeds count as failing.
+    fn run_seeds(scenario: &Scenario, seeds: u64, runner: &BatchRunner<'_, '_>) -> Result<PatchTrial, SearchFailure> {
         let seeds = seeds.max(1);
-        match PatchTrial::simulate_patched_scenario(plan, seeds, runner) {
+        match PatchTrial::simulate_patched_scenario(scenario, seeds, runner) {
             Err(SearchFailure::Broken { never_healthy: true, why, seed, .. }) => Ok(PatchTrial {
                 verdict: Verdict::Refuted,
                 seed,
@@ -323,34 +318,32 @@ impl PatchTrial {
     }
 
     fn simulate_patched_scenario(
-        plan: &Scenario,
+        scenario: &Scenario,
         seeds: u64,
         runner: &BatchRunner<'_, '_>,
     ) -> Result<PatchTrial, SearchFailure> {
         let (stop, over) = (runner.stop_flag(), runner.timeout_callback());
         runner.report_progress("testing the patched manifests", 0, seeds);
-        let watch = || RunOptions { stop: Some(stop), ..RunOptions::default() };
-        let review =
-            catch_run_failure(ENUMERATED_SEED, Vec::new, || AssumptionReview::new(plan, ENUMERATED_SEED, Some(stop)))?;
-        let basis = review.scenario_to_simulate(plan);
+
+        let review = catch_enumerated_run_failure(|| AssumptionReview::new(scenario, ENUMERATED_SEED, Some(stop)))?;
+        let baseline = review.scenario_to_simulate(scenario);
         let sample = |seed: &u64| match stop.load(Ordering::Relaxed) {
             true => Err(SearchFailure::Stopped),
             false if *seed != ENUMERATED_SEED && over() => Ok(None),
-            false => catch_run_failure(*seed, Vec::new, || {
-                sim::run_with_detail_level(OutcomeDetailLevel::Totals, &basis, *seed, watch())
-            })
-            .map(|it| Some(SeedResult::from_run(*seed, it.outcome))),
+            false => run_seed_with_detail(&baseline, *seed, OutcomeDetailLevel::Totals, stop)
+                .map(|outcome| Some(SeedResult::from_run(*seed, outcome))),
         };
         let all = (1..=seeds).collect_vec();
         let samples: Vec<SeedResult> =
             runner.map_parallel(&all, sample).into_iter().filter_map(Result::transpose).collect::<Result<_, _>>()?;
         let reviewed = |seed| {
-            let run = || review::run_with_progress(plan, seed, watch(), runner.work_for_nested_search().progress);
+            let progress = runner.work_for_nested_search().progress;
+            let run = || review::run_with_progress(scenario, seed, RunOptions::cancellable(stop), progress);
             catch_run_failure(seed, Vec::new, run).map(|it| it.outcome)
         };
         let mut failing = samples.iter().filter(|it| it.verdict != Verdict::Holds).collect_vec();
-        // Try refuted seeds first. If a seed fails only because of infrastructure that the import guessed, the next
-        // failing seed decides the verdict.
+        // Take the verdict from the first failing seed, preferring violations to undecided runs. Skip a seed that
+        // passes once its assumed node capacity or load balancer is made more favorable.
         failing.dyn_sort_by_key(|sample| (sample.verdict != Verdict::Refuted, sample.seed));
         let outcome = loop {
             let Some(sample) = failing.first() else { break reviewed(ENUMERATED_SEED)? };
@@ -360,20 +353,13 @@ impl PatchTrial {
             }
             failing.remove(0);
         };
-        let highest =
-            |figure: fn(&SeedResults) -> f64| samples.iter().map(|it| figure(&it.metrics)).fold(0.0, f64::max);
+        let mut figures = SeedResults::default();
+        samples.iter().for_each(|sample| figures.add_seeds(sample.metrics));
         let affected = failing.iter().flat_map(|sample| &sample.affected_workloads).collect_set();
         Ok(PatchTrial {
             verdict: outcome.verdict,
             seed: outcome.seed,
-            figures: SeedResults {
-                seeds: samples.len() as u64,
-                failing: failing.len() as u64,
-                lost: samples.iter().map(|sample| sample.metrics.lost).sum(),
-                exposed_s: highest(|it| it.exposed_s),
-                seconds: highest(|it| it.seconds),
-                extra_node_hours: highest(|it| it.extra_node_hours),
-            },
+            figures: SeedResults { failing: failing.len() as u64, ..figures },
             affected: affected.into_iter().cloned().collect_vec(),
             reason: outcome.reasons.first().map(|reason| reason.message.clone()),
             caveats: outcome.caveats,
@@ -382,7 +368,7 @@ impl PatchTrial {
     }
 }
 
-/// The instruction for applying a change by hand, if it concerns no Kubernetes object of the input.
+/// The instruction for making a change by hand, for a change that no manifest field can express.
 fn manual_change_instruction(change: &AdvisedChange, strategy: &str) -> String {
     let value = change.value.trim_matches('"');
     let setting = |key: &str| {

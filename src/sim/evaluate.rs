@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use super::end_state;
-use super::evidence::{self, ProblemsByWorkload};
-use super::outcome::*;
-use super::runbook::{self, RunbookFailureCause};
+use super::result::caveats::Caveats;
+use super::result::commands::{RunbookFailureCause, command_results};
+use super::result::outcome::*;
+use super::result::workloads::ProblemsByWorkload;
 use super::simulation::{Simulation, SimulationLimitReached};
+use super::{end_state, evidence};
 use crate::base::{Collect, Id, Span, Time};
 use crate::observe::applications::QuorumAndLeaderHistory;
 use crate::observe::figures::StepSpan;
@@ -28,8 +29,7 @@ pub(super) fn build_outcome(
     run: &Simulation,
     ending: &UpgradeEnding,
     limit: SimulationLimitReached,
-    digest: String,
-    seed: u64,
+
     trace: Option<&Trace>,
 ) -> Outcome {
     let requests = collect_request_statistics(run);
@@ -57,7 +57,7 @@ pub(super) fn build_outcome(
         schema: 1,
         scenario: ScenarioId { name: scenario.name.clone(), hash: scenario.hash.clone() },
         model_version: super::MODEL_VERSION.to_owned(),
-        seed,
+        seed: run.seed,
         strategy: scenario.strategy.name().to_owned(),
         presets: scenario.presets.clone(),
         never_struck: run.faults.describe_unfired_faults(&run.world),
@@ -70,7 +70,7 @@ pub(super) fn build_outcome(
         findings: Vec::new(),
         safe_workloads: Vec::new(),
         workloads,
-        caveats: super::caveats::Caveats::default(),
+        caveats: Caveats::default(),
         next: Vec::new(),
         next_command: Vec::new(),
         upgrade,
@@ -89,7 +89,7 @@ pub(super) fn build_outcome(
         pdb_violations: figures.budget.0,
         events: run.event_count,
         sim_seconds: now.secs_f64(),
-        digest,
+        digest: run.digest.hex(),
     }
 }
 
@@ -220,7 +220,6 @@ fn simulation_limit_reason(
     Some(Reason { law, at_s, message, cause: Vec::new() })
 }
 
-/// The chain of events that led to an invariant's first violation.
 fn violation_causal_chain(invariant: &str, event: u64, trace: &Trace) -> Vec<String> {
     tell::chain(trace, |record| record.event == event && laws::can_violate(invariant, &record.fact))
 }
@@ -364,7 +363,7 @@ fn upgrade_summary(scenario: &Scenario, run: &Simulation, ending: &UpgradeEnding
         maintenance_windows: window.and_then(|window| end_state::maintenance_windows_used(&run.statistics, window)),
         steps: Vec::new(),
         remarks: remarks.collect_vec(),
-        commands: runbook.map(runbook::command_results).unwrap_or_default(),
+        commands: runbook.map(command_results).unwrap_or_default(),
         pdb_block,
         runbook_stop: runbook.and_then(RunbookFailureCause::from_runbook),
     }
@@ -404,8 +403,8 @@ fn max_duration_violation(
 
 /// How PodDisruptionBudgets blocked the upgrade, if they did. `blocker_message` says why it did not complete.
 fn classify_pdb_block(run: &Simulation, blocker_message: &str) -> Option<PdbBlock> {
-    // An upgrade tool that fails immediately never waits for an eviction, so only its error message shows the PDB
-    // problem.
+    // Search the upgrade tool's error message too. A tool that fails at once never waits for an eviction, so only that
+    // message shows that a PDB blocked it.
     let overlapping = blocker_message.contains(ApiError::SeveralBudgets.name());
     let rejected = unsatisfiable_pdb_error(run.world.spec()).is_some_and(|error| blocker_message.contains(&error));
     overlapping

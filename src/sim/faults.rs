@@ -7,8 +7,8 @@
 use std::sync::Arc;
 
 use super::node_positions::{current_control_plane_replica, nodes_by_group_position};
-use super::outcome::FiredFault;
 use super::progress::UpgradeProgress;
+use super::result::outcome::FiredFault;
 use crate::base::{Collect, Id, Name, Ratio, Span, Time};
 use crate::engine::Draws;
 use crate::fault::{FaultActions, FaultSpec, FaultTarget, FaultTargetKind, ResolvedTarget, Trigger, UpgradeUnitRef};
@@ -39,9 +39,10 @@ pub(super) struct FaultInjector {
     /// Number of scheduled fault injections and repairs. Randomly recurring faults never end, so they are not counted.
     scheduled_count: u32,
     last_activity_at: Time,
-    /// Scheduled changes to the cluster that belong to no fault. Their ids count down from `u32::MAX`.
+    /// Cluster changes that are scheduled like faults but are not reported as faults. Their `FaultId`s count down from
+    /// `u32::MAX`.
     scripted_changes: Vec<ScriptedClusterChange>,
-    /// Predetermined injection times that replace the random ones of recurring faults at the start of the run.
+    /// Predetermined times for the first injections of randomly recurring faults, for rare-event estimates.
     fixed_times: Option<Arc<FixedInjectionTimes>>,
 }
 
@@ -53,8 +54,7 @@ pub(crate) enum ScriptedClusterChange {
     MoveClientsToApiServer(MasterId),
 }
 
-/// Predetermined times for all injections of randomly recurring faults before `until`. Later injections are random as
-/// usual.
+/// Predetermined times for all injections of randomly recurring faults before `until`. Later ones stay random.
 #[derive(Clone, Debug)]
 pub(crate) struct FixedInjectionTimes {
     pub(crate) until: Time,
@@ -84,17 +84,17 @@ enum FaultState {
 
 impl FaultInjector {
     pub(super) fn new(scenario: &Scenario, world: &mut World) -> FaultInjector {
-        let draws = world.draws().clone();
         let specs: Arc<[FaultSpec]> = scenario.faults.clone().into();
         let shares: Arc<[(usize, Ratio)]> = scenario.fault_progress_triggers().collect();
+        let stream = |index: usize| new_fault_random_stream(&specs[..index], &specs[index], world);
         let mut faults = FaultInjector {
-            random_streams: fault_arrival_random_streams(&specs, world),
+            random_streams: (0..specs.len()).map(stream).collect_vec(),
             states: vec![FaultState::AwaitingTrigger; specs.len()],
             first_injection_and_count: vec![None; specs.len()],
             progress: if shares.is_empty() { UpgradeProgress::default() } else { UpgradeProgress::new(world) },
             progress_triggers: shares,
             specs,
-            random_source: draws,
+            random_source: world.draws().clone(),
             scheduled_count: 0,
             last_activity_at: Time::ZERO,
             scripted_changes: Vec::new(),
@@ -110,17 +110,14 @@ impl FaultInjector {
         faults
     }
 
-    /// Each fault's kind and target, for reports.
     pub(super) fn fault_labels(&self, world: &World) -> Vec<String> {
         self.specs.iter().map(|spec| fault_label(spec, world)).collect_vec()
     }
 
     /// The upgrade progress, as a fraction, that triggers this fault. `None` if it has another kind of trigger.
     fn trigger_progress_fraction(&self, fault_index: usize) -> Option<Ratio> {
-        self.progress_triggers
-            .binary_search_by_key(&fault_index, |(fault, _)| *fault)
-            .ok()
-            .map(|found| self.progress_triggers[found].1)
+        let position = self.progress_triggers.binary_search_by_key(&fault_index, |(fault, _)| *fault).ok()?;
+        Some(self.progress_triggers[position].1)
     }
 
     /// Describes the faults that were never injected, with their triggers. Recurring faults need not fire.
@@ -135,10 +132,8 @@ impl FaultInjector {
             };
             Some(format!("{}, scheduled for {trigger}", fault_label(spec, world)))
         };
-        (0..self.specs.len())
-            .filter(|index| self.first_injection_and_count[*index].is_none())
-            .filter_map(describe)
-            .collect_vec()
+        let unfired = (0..self.specs.len()).filter(|index| self.first_injection_and_count[*index].is_none());
+        unfired.filter_map(describe).collect_vec()
     }
 
     /// The faults that were injected, in the scenario's order. `upgrade_end` is when the upgrade tool ended, if it has.
@@ -147,23 +142,14 @@ impl FaultInjector {
             let (first, times) = (*fired)?;
             let during_upgrade = upgrade_end.is_none_or(|upgrade_end| first < upgrade_end);
             let is_recurring = matches!(spec.trigger, Trigger::Every(_));
-            Some(FiredFault {
-                fault: fault_label(spec, world),
-                at_s: first.secs_f64(),
-                times,
-                during_upgrade,
-                is_recurring,
-            })
+            let (fault, at_s) = (fault_label(spec, world), first.secs_f64());
+            Some(FiredFault { fault, at_s, times, during_upgrade, is_recurring })
         };
         self.specs.iter().zip(&self.first_injection_and_count).filter_map(describe).collect_vec()
     }
 
-    /// Adds a fault that fires at `at`, or on its own trigger if `at` is `None`.
     pub(super) fn add_fault(&mut self, fault: FaultSpec, at: Option<Time>, world: &mut World) {
-        self.random_streams.push(FaultTimeRandomStream {
-            name: fault_random_stream_name(&self.specs, &fault, world),
-            sample_count: 0,
-        });
+        self.random_streams.push(new_fault_random_stream(&self.specs, &fault, world));
         self.specs = self.specs.iter().cloned().chain([fault]).collect();
         self.states.push(FaultState::AwaitingTrigger);
         self.first_injection_and_count.push(None);
@@ -172,8 +158,6 @@ impl FaultInjector {
         }
     }
 
-    /// Adds a fault that fires at `at`, ordered among simultaneous events as if it had been queued after the first
-    /// `scheduled_event_count` events.
     pub(super) fn add_backdated_fault(
         &mut self,
         scheduled_event_count: u64,
@@ -194,9 +178,9 @@ impl FaultInjector {
 
     /// Sets a fault's state, updates the count of scheduled injections and repairs, and returns the previous state.
     fn set_fault_state(&mut self, fault_index: usize, state: FaultState) -> FaultState {
-        let rated = matches!(self.specs[fault_index].trigger, Trigger::Every(_));
+        let is_recurring = matches!(self.specs[fault_index].trigger, Trigger::Every(_));
         let due = |state: FaultState| match state {
-            FaultState::Scheduled(_) => !rated,
+            FaultState::Scheduled(_) => !is_recurring,
             FaultState::Injected(mends) => mends.is_some(),
             FaultState::AwaitingTrigger | FaultState::Finished => false,
         };
@@ -218,20 +202,16 @@ impl FaultInjector {
         self.schedule_injection(fault_index, at, world);
     }
 
-    /// Sets predetermined injection times for randomly recurring faults early in the run. Call it before the run
-    /// starts.
     pub(super) fn set_fixed_injection_times(&mut self, arrivals: FixedInjectionTimes, world: &mut World) {
         self.fixed_times = Some(Arc::new(arrivals));
         self.resample_recurring_fault_times(world);
     }
 
-    /// Schedules a cluster change for time `at`. Reports do not list the change as an injected fault.
     pub(super) fn schedule_scripted_change(&mut self, at: Time, change: ScriptedClusterChange, world: &mut World) {
         world.effects().queue.push(at, Event::Fault(FaultId(u32::MAX - self.scripted_changes.len() as u32)));
         self.scripted_changes.push(change);
     }
 
-    /// Resamples the next injection times of randomly recurring faults from another seed. Other streams are unchanged.
     pub(super) fn reseed(&mut self, seed: u64, world: &mut World) {
         self.random_source = Draws::new(seed, Purpose::COUNT);
         self.resample_recurring_fault_times(world);
@@ -335,7 +315,8 @@ impl FaultInjector {
                 let at = world.now() + lasting;
                 world.effects().queue.push(at, Event::Repair(fault));
             }
-            // A fault that the cluster heals by itself can recur at once. A permanent fault never recurs.
+            // The fault has no repair event. If the cluster recovers from it unaided, as from a crashed process, it is
+            // over and may recur. Otherwise it is permanent and never recurs.
             None if !lasts => self.finish_fault(fault.index(), world),
             None => {}
         }
@@ -362,22 +343,15 @@ fn fault_label(spec: &FaultSpec, world: &World) -> String {
     }
 }
 
-fn fault_arrival_random_streams(specs: &[FaultSpec], world: &World) -> Vec<FaultTimeRandomStream> {
-    let clock = |(index, spec)| FaultTimeRandomStream {
-        name: fault_random_stream_name(&specs[..index], spec, world),
-        sample_count: 0,
-    };
-    specs.iter().enumerate().map(clock).collect_vec()
-}
-
-/// Names a fault's random stream. Faults with the same kind and target get an ordinal, so that they are independent.
-fn fault_random_stream_name(earlier_faults: &[FaultSpec], spec: &FaultSpec, world: &World) -> Name {
+/// Faults with the same kind and target get an ordinal in their stream's name, so that they are independent.
+fn new_fault_random_stream(earlier_faults: &[FaultSpec], spec: &FaultSpec, world: &World) -> FaultTimeRandomStream {
     let alike = |other: &&FaultSpec| other.kind.entry.name == spec.kind.entry.name && other.target == spec.target;
     let name = Name::new(spec.kind.entry.name).with(Name::new(&spec.target.label(world.spec())));
-    match earlier_faults.iter().filter(alike).count() {
+    let name = match earlier_faults.iter().filter(alike).count() {
         0 => name,
-        place => name.with(Name::new(&place.to_string())),
-    }
+        ordinal => name.with(Name::new(&ordinal.to_string())),
+    };
+    FaultTimeRandomStream { name, sample_count: 0 }
 }
 
 /// Whether `unit` is the node position or node group that a fault trigger names.

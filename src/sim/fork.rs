@@ -2,7 +2,7 @@
 //! with its own faults. A fork is byte-identical to a run that had the same fault from the start.
 
 use super::faults::{FixedInjectionTimes, ScriptedClusterChange};
-use super::simulation::{FinishedRun, RunError, RunOptions, Simulation};
+use super::simulation::{RunError, Simulation};
 use crate::base::Time;
 use crate::fault::{FaultSpec, UpgradeUnitRef};
 use crate::scenario::Scenario;
@@ -52,28 +52,29 @@ impl Simulation {
             let before = self.statistics.steps.len();
             self.process_next_event()?;
             if self.statistics.steps.len() > before {
-                let begun = self.upgrade_phases_started_since(before);
-                if !begun.is_empty() {
-                    return Ok(PauseReason::Phases(begun));
+                let started = self.upgrade_phases_started_since(before);
+                if !started.is_empty() {
+                    return Ok(PauseReason::Phases(started));
                 }
             }
         }
     }
 
-    /// Returns the upgrade phases from `first_index` on, without repeats on the same node or node group. For a runbook,
-    /// each repeat is a different command, so it is kept with `unit` set to `None`.
+    /// The upgrade phases that have started, from the one at `first_index` on. A phase that repeats on the same node or
+    /// node group is left out. In a runbook, each repeat is a different command, so it is kept with `unit` set to
+    /// `None`.
     fn upgrade_phases_started_since(&self, first_index: usize) -> Vec<StartedPhase> {
         let steps = &self.statistics.steps;
         let of = |step: &crate::observe::figures::StepSpan| (self.to_fault_trigger_position(step.unit), step.phase);
         let keeps_repeats = self.actors.runbook().is_some();
-        let begun = |index: usize| {
+        let started = |index: usize| {
             let (unit, phase) = of(&steps[index]);
             let is_repeat =
                 unit.is_some() && steps[..index].iter().any(|earlier| earlier.phase == phase && of(earlier).0 == unit);
             let unit = unit.filter(|_| !is_repeat);
             (!is_repeat || keeps_repeats).then_some(StartedPhase { at: steps[index].start, unit, phase, index })
         };
-        (first_index..steps.len()).filter_map(begun).collect::<Vec<_>>()
+        (first_index..steps.len()).filter_map(started).collect::<Vec<_>>()
     }
 
     /// Converts a node or node group to the position by which fault triggers name it. `None` for a surge node.
@@ -93,8 +94,8 @@ impl Simulation {
         }
     }
 
-    /// Runs until `reached` holds and returns `Some(true)`. Returns `Some(false)` if the upgrade ends or the simulated
-    /// time limit passes first, and `None` if the event limit is reached.
+    /// Runs until the predicate `reached` is true, and then returns `Some(true)`. Returns `Some(false)` if the upgrade
+    /// ends or the simulated time limit passes first, and `None` if the event limit is reached first.
     ///
     /// # Errors
     /// If a simulator self-check fails.
@@ -121,14 +122,12 @@ impl Simulation {
         }
     }
 
-    /// Samples the future injection times of randomly recurring faults from another seed. All other random streams are
-    /// unchanged.
+    /// Samples the future times of randomly recurring faults from another seed. Other random streams are unchanged.
     pub fn reseed_faults(&mut self, seed: u64) {
         self.faults.reseed(seed, &mut self.world);
     }
 
-    /// Sets predetermined injection times for randomly recurring faults early in the run. Call it before the run
-    /// starts.
+    /// Predetermines the early injection times of randomly recurring faults. Call it before the run starts.
     pub(crate) fn set_fixed_injection_times(&mut self, arrivals: FixedInjectionTimes) {
         self.faults.set_fixed_injection_times(arrivals, &mut self.world);
     }
@@ -168,9 +167,9 @@ impl Simulation {
         self.world.effects().queue.pushed()
     }
 
-    /// Adds a fault to a run that is paused just before `at`, so that many faults can share the run up to `at`. Among
-    /// simultaneous events, the fault is ordered as if it had been queued when
-    /// [`scheduled_event_count`](Simulation::scheduled_event_count) returned `scheduled_event_count`.
+    /// Adds a fault that fires at `at` to a run that is paused just before `at`. The result equals a run that had the
+    /// fault from the start, so that many faults can share one run up to `at`. For that, pass the value that
+    /// [`Simulation::scheduled_event_count`] had when such a run would have queued the fault.
     pub(crate) fn add_backdated_fault(&mut self, scheduled_event_count: u64, fault: FaultSpec, at: Time) {
         self.faults.add_backdated_fault(scheduled_event_count, fault, at, &mut self.world);
     }
@@ -180,15 +179,6 @@ impl Simulation {
         let mut run = self.clone();
         run.world.set_spec_with_new_time_limit(scenario.spec.clone());
         run
-    }
-
-    /// Runs to the end and returns the outcome.
-    ///
-    /// # Errors
-    /// If a simulator self-check fails, or [`RunOptions::stop`] is set.
-    pub fn complete(mut self, scenario: &Scenario, watch: RunOptions<'_>) -> Result<FinishedRun, RunError> {
-        let (ending, limit) = self.run_event_loop(scenario, watch)?;
-        self.finish(scenario, &ending, limit)
     }
 
     /// The current simulated time.

@@ -3,50 +3,20 @@
 
 use std::collections::BTreeMap;
 
+use super::result::workloads::{ClientDisruption, RunClientImpact};
 use super::simulation::Simulation;
-use crate::base::{Collect, Span, Time};
+use crate::base::{Collect, Span};
 use crate::observe::failovers::ControlPlaneFailover;
 use crate::observe::figures::StepSpan;
-use crate::world::ids::{AppId, FaultId, GroupId};
+use crate::world::ids::{AppId, GroupId};
 use crate::world::messages::fact::UpgradeUnit;
 
 /// How long after the last control-plane step a leader failover or API reconnection can still begin because of that
 /// step. An estimate: the longest graceful shutdown of an API server.
 const FAILOVER_ATTRIBUTION_WINDOW: Span = Span::secs(60);
 
-/// How long one workload's clients were disrupted. Each figure is the highest among its groups of clients.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct ClientDisruption {
-    pub(crate) time_at_risk: Span,
-    pub(crate) longest_outage: Span,
-}
-
-impl ClientDisruption {
-    /// Keeps the longer time at risk of losing requests, and the longer outage, of `self` and `other`.
-    pub(crate) fn keep_longer_times(&mut self, other: ClientDisruption) {
-        *self = ClientDisruption {
-            time_at_risk: self.time_at_risk.max(other.time_at_risk),
-            longest_outage: self.longest_outage.max(other.longest_outage),
-        };
-    }
-}
-
-/// The request failures and outages in a run, and the failovers and faults that may explain them.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct RunClientImpact {
-    /// The workloads whose clients were at risk of losing requests or had an outage.
-    pub(crate) workloads: BTreeMap<AppId, ClientDisruption>,
-    /// End of the last period in which client requests could have been dropped.
-    pub(crate) at_risk_until: Time,
-    /// The leader failovers and API reconnections that began while the control plane was being upgraded.
-    pub(crate) failovers: Vec<ControlPlaneFailover>,
-    /// When each fault was injected, in time order.
-    pub(crate) fault_injections: Vec<(FaultId, Time)>,
-}
-
 impl Simulation {
-    /// Attributes a group of clients' request failures to the workload that they call, or to cluster DNS if it was
-    /// down.
+    /// Attributes a client group's request failures to the workload that it calls, or to cluster DNS if that was down.
     fn add_client_failures_by_workload(
         &self,
         group: GroupId,
@@ -80,8 +50,8 @@ impl Simulation {
                 self.add_client_failures_by_workload(group, harm, &mut workloads);
             }
         }
-        // If no workload's clients were disrupted, a run that computes only totals can skip the failovers and faults,
-        // which serve only to explain disruptions.
+        // The failovers and fault injections below serve only to explain disrupted clients. Skip collecting them if no
+        // client was disrupted and the caller needs only totals.
         if self.totals_only && workloads.is_empty() {
             return RunClientImpact::default();
         }
@@ -91,22 +61,17 @@ impl Simulation {
             UpgradeUnit::Pool(_) | UpgradeUnit::Cluster => false,
         };
         let steps = self.statistics.steps.iter().filter(is_control_plane).collect_vec();
-        let is_planned = |handover: &&ControlPlaneFailover| {
+        let is_planned = |failover: &&ControlPlaneFailover| {
             steps.iter().any(|step| {
-                (step.start..=step.end.unwrap_or(now) + FAILOVER_ATTRIBUTION_WINDOW).contains(&handover.from)
+                (step.start..=step.end.unwrap_or(now) + FAILOVER_ATTRIBUTION_WINDOW).contains(&failover.from)
             })
         };
+        let injections = self.statistics.pod_removals.injections.iter();
         RunClientImpact {
             workloads,
             at_risk_until: self.statistics.exposed.last_interval_end(now),
             failovers: self.statistics.failovers.completed.iter().filter(is_planned).copied().collect_vec(),
-            fault_injections: self
-                .statistics
-                .pod_removals
-                .injections
-                .iter()
-                .map(|(fault, first)| (*fault, first.at))
-                .collect_vec(),
+            fault_injections: injections.map(|(fault, first)| (*fault, first.at)).collect_vec(),
         }
     }
 }

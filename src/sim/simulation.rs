@@ -6,10 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::actors::{ActorRunners, append_blocker_root_causes};
 use super::faults::FaultInjector;
-use super::outcome::Outcome;
+use super::pre_upgrade_problems;
 use super::record::{self, TraceRecorder};
-use super::{evaluate, pre_upgrade_problems};
-use crate::base::{Collect, IdVec, Name, Ratio, Span, Time};
+use crate::base::{IdVec, Name, Ratio, Span, Time};
 use crate::engine::Dist;
 use crate::observe::digest::{Digest, StableNames};
 use crate::observe::figures::{PdbDemand, RunStatistics};
@@ -18,7 +17,6 @@ use crate::observe::identities::StatefulIdentities;
 use crate::observe::invariants::{SelfCheckFailure, SelfChecks};
 use crate::observe::laws::UpgradeEnding;
 use crate::observe::own::{ClusterState, InvariantMonitor};
-use crate::observe::trace::Trace;
 use crate::observe::{ObservedEvent, availability};
 use crate::scenario::Scenario;
 use crate::world::cluster::begin::UnschedulableAtStart;
@@ -40,7 +38,7 @@ const MIN_UPGRADE_STALL_TIMEOUT: Span = Span::mins(10);
 /// backs off from its group for up to 30 min. Node auto-repair drains for an hour.
 const MAX_BACKGROUND_CONTROLLER_CYCLE: Span = Span::mins(60);
 
-/// The event number given to trace events that occur before the first or after the last simulation event.
+/// The event number for trace events that no simulation event caused: those of the initial state and of the run's end.
 const NO_EVENT_ID: u64 = u32::MAX as u64;
 
 /// Options for tracing, monitoring and cancelling a run.
@@ -54,19 +52,15 @@ pub struct RunOptions<'a> {
     pub stop: Option<&'a AtomicBool>,
 }
 
-impl RunOptions<'_> {
-    fn is_stop_requested(&self) -> bool {
+impl<'a> RunOptions<'a> {
+    /// The options of an untraced run that ends when `stop` is set.
+    pub(crate) fn cancellable(stop: &'a AtomicBool) -> RunOptions<'a> {
+        RunOptions { stop: Some(stop), ..RunOptions::default() }
+    }
+
+    pub(super) fn is_stop_requested(&self) -> bool {
         self.stop.is_some_and(|stop| stop.load(Ordering::Relaxed))
     }
-}
-
-/// A run that has ended.
-#[derive(Clone, Debug)]
-pub struct FinishedRun {
-    /// The verdict and statistics of the run.
-    pub outcome: Outcome,
-    /// The full trace, if it was requested.
-    pub trace: Option<Trace>,
 }
 
 /// Why a run produced no outcome.
@@ -109,11 +103,11 @@ pub struct Simulation {
     /// Tracks request failures and outages per workload. `None` if the run needs only totals and its verdict does not
     /// depend on which workload is affected.
     pub(super) impact_tracker: Option<Box<ImpactTracker>>,
-    accepts_findings: bool,
+    pub(super) accepts_findings: bool,
     pub(super) custom_invariants: InvariantMonitor,
     invariants: SelfChecks,
-    digest: Digest,
-    recorder: Option<TraceRecorder>,
+    pub(super) digest: Digest,
+    pub(super) recorder: Option<TraceRecorder>,
     pdb_requirements: Arc<[PdbDemand]>,
     /// An upgrade that only waits for a cluster change counts as stalled after this long without progress.
     stall_timeout: Span,
@@ -136,63 +130,30 @@ struct ObjectNameHashes {
 }
 
 /// Resolves object IDs to stable names for the run's digest (the hash of its trace events).
-struct DigestNameResolver<'a>(&'a World, &'a ObjectNameHashes);
+struct DigestNameResolver<'a> {
+    world: &'a World,
+    hashes: &'a ObjectNameHashes,
+}
 
 impl StableNames for DigestNameResolver<'_> {
     fn pod(&self, pod: PodId) -> Name {
-        self.0.store().pods().name(pod)
+        self.world.store().pods().name(pod)
     }
     fn node(&self, node: NodeId) -> Name {
-        self.0.cloud().name(node)
+        self.world.cloud().name(node)
     }
     fn app(&self, app: AppId) -> Name {
-        self.1.apps[app]
+        self.hashes.apps[app]
     }
     fn group(&self, group: GroupId) -> Name {
-        self.1.groups[group]
+        self.hashes.groups[group]
     }
     fn pool(&self, pool: PoolId) -> Name {
-        self.1.pools[pool]
+        self.hashes.pools[pool]
     }
     fn probe(&self, probe: ProbeId) -> Name {
-        self.1.probes[probe]
+        self.hashes.probes[probe]
     }
-}
-
-/// Runs a scenario with one seed, exactly as written. Unlike [`Scenario::run`], it ignores unsimulated input and does
-/// not test assumed values.
-///
-/// # Errors
-/// If the cluster cannot become healthy, a simulator self-check fails, or the run is cancelled.
-pub fn run(scenario: &Scenario, seed: u64, watch: RunOptions<'_>) -> Result<FinishedRun, RunError> {
-    // Check for cancellation first: scheduling the initial pods of a large cluster is slow and cannot be cancelled.
-    if watch.is_stop_requested() {
-        return Err(RunError::Stopped { at: Time::ZERO });
-    }
-    Simulation::new(scenario, seed, watch.trace)?.complete(scenario, watch)
-}
-
-/// How much of a run's outcome an internal caller needs. Such callers never read latencies or requests in flight.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum OutcomeDetailLevel {
-    /// Only the verdict and the aggregate statistics.
-    Totals,
-    /// The verdict, the aggregate statistics and the problems observed for each workload.
-    Findings,
-}
-
-/// Runs a scenario with one seed, like [`run`], but collects only the requested detail. The verdict, lost requests and
-/// trace hash are the same.
-pub(crate) fn run_with_detail_level(
-    detail_level: OutcomeDetailLevel,
-    scenario: &Scenario,
-    seed: u64,
-    watch: RunOptions<'_>,
-) -> Result<FinishedRun, RunError> {
-    if watch.is_stop_requested() {
-        return Err(RunError::Stopped { at: Time::ZERO });
-    }
-    Simulation::new(scenario, seed, watch.trace)?.with_outcome_detail(detail_level).complete(scenario, watch)
 }
 
 impl Simulation {
@@ -203,7 +164,7 @@ impl Simulation {
     pub fn new(scenario: &Scenario, seed: u64, trace: bool) -> Result<Simulation, RunError> {
         let spec = Arc::clone(&scenario.spec);
         let mut world = World::with_layout(Arc::clone(&spec), Arc::clone(&scenario.layout), seed)?;
-        let drivers = ActorRunners::new(scenario, &mut world);
+        let actors = ActorRunners::new(scenario, &mut world);
         let faults = FaultInjector::new(scenario, &mut world);
         let mut figures = RunStatistics::new(
             spec.control_plane.replicas,
@@ -225,7 +186,7 @@ impl Simulation {
             existing_problems: pre_upgrade_problems::describe_pre_upgrade_problems(&world).into(),
             stall_timeout: settles_within(&spec) + scenario.layout.operators.longest_drain_wait() * 2,
             world,
-            actors: drivers,
+            actors,
             faults,
             statistics: figures,
             impact_tracker: Some(Box::default()),
@@ -241,31 +202,17 @@ impl Simulation {
             seed,
             events_at_instant: (Time::ZERO, 0),
         };
-        // Pass the trace events that describe the initial state to the observers.
+        // Creating the cluster emitted trace events for its initial state. Pass them to the statistics and the trace.
         let pushed = simulation.world.effects().queue.pushed();
         simulation.update_stats_and_trace(NO_EVENT_ID, pushed)?;
         simulation.check_custom_invariants(NO_EVENT_ID);
         Ok(simulation)
     }
 
-    /// Omits the results that `rollproof prove` does not aggregate: latencies, requests in flight at the end,
-    /// per-workload statistics and upgrade steps.
-    pub(crate) fn with_summary_statistics_only(mut self) -> Simulation {
-        self.totals_only = true;
-        self.with_outcome_detail(OutcomeDetailLevel::Totals)
-    }
-
-    fn with_outcome_detail(mut self, detail_level: OutcomeDetailLevel) -> Simulation {
-        self.impact_tracker =
-            self.impact_tracker.filter(|_| detail_level == OutcomeDetailLevel::Findings || self.accepts_findings);
-        self.world.disable_latency_recording();
-        self
-    }
-
     pub(super) fn run_event_loop(
         &mut self,
         scenario: &Scenario,
-        watch: RunOptions<'_>,
+        options: RunOptions<'_>,
     ) -> Result<(UpgradeEnding, SimulationLimitReached), RunError> {
         let horizon = Time::ZERO + scenario.spec.horizon;
         let mut end = Time::NEVER;
@@ -300,8 +247,8 @@ impl Simulation {
                 return Ok((ending, SimulationLimitReached::EventCount));
             }
             self.process_next_event()?;
-            if watch.is_stop_requested() || self.event_count.is_multiple_of(EVENTS_PER_PROGRESS_REPORT) {
-                self.report_progress(watch)?;
+            if options.is_stop_requested() || self.event_count.is_multiple_of(EVENTS_PER_PROGRESS_REPORT) {
+                self.report_progress(options)?;
             }
         }
     }
@@ -319,11 +266,11 @@ impl Simulation {
     }
 
     /// Reports the simulated time to the progress callback, and returns an error if the run was cancelled.
-    pub(super) fn report_progress(&self, watch: RunOptions<'_>) -> Result<(), RunError> {
-        if let Some(progress) = watch.progress {
+    pub(super) fn report_progress(&self, options: RunOptions<'_>) -> Result<(), RunError> {
+        if let Some(progress) = options.progress {
             progress(self.world.now().secs_f64());
         }
-        match watch.is_stop_requested() {
+        match options.is_stop_requested() {
             true => Err(RunError::Stopped { at: self.world.now() }),
             false => Ok(()),
         }
@@ -333,9 +280,9 @@ impl Simulation {
     /// client traffic, do not affect the time of a stall.
     #[inline]
     pub(super) fn upgrade_end_before_event(&mut self, next_event_time: Time) -> Option<(Time, UpgradeEnding)> {
-        let goes_on = self.actors.upgrade_result().is_none()
+        let is_running = self.actors.upgrade_result().is_none()
             && next_event_time <= self.statistics.last_progress + self.stall_timeout;
-        if goes_on { None } else { self.detect_upgrade_end_or_stall(next_event_time) }
+        if is_running { None } else { self.detect_upgrade_end_or_stall(next_event_time) }
     }
 
     fn detect_upgrade_end_or_stall(&self, next_event_time: Time) -> Option<(Time, UpgradeEnding)> {
@@ -351,9 +298,7 @@ impl Simulation {
             if self.actors.has_background_work_pending() { MAX_BACKGROUND_CONTROLLER_CYCLE } else { Span::ZERO };
         let given_up =
             self.statistics.last_progress.max(self.faults.last_injection_or_repair_at()) + self.stall_timeout + others;
-        let waits = !self.actors.tool_or_rollout_has_wakeup()
-            && !self.faults.has_pending_inject_or_repair()
-            && self.actors.has_upgrade_tool();
+        let waits = !self.actors.tool_or_rollout_has_wakeup() && !self.faults.has_pending_inject_or_repair();
         (waits && next_event_time > given_up)
             .then(|| (now.max(given_up), UpgradeEnding::Stalled(self.actors.describe_upgrade_blocker(&self.world))))
     }
@@ -391,8 +336,8 @@ impl Simulation {
                 self.actors.crash_or_restart_upgrade_tool(happens, &self.statistics, &mut self.world);
             }
             ExternalEvent::Repair(fault) => {
-                let mends = self.faults.repair_fault(fault, &mut self.world);
-                self.actors.crash_or_restart_upgrade_tool(mends, &self.statistics, &mut self.world);
+                let repairs = self.faults.repair_fault(fault, &mut self.world);
+                self.actors.crash_or_restart_upgrade_tool(repairs, &self.statistics, &mut self.world);
             }
         }
     }
@@ -430,22 +375,22 @@ impl Simulation {
         let mut raft = false;
         let is_recorded = self.recorder.is_some() && !record::is_routine_kube_proxy_sync(&facts, &self.world);
         for fact in &facts {
-            let heard = ObservedEvent { at: now, event, fact: *fact };
-            self.digest.hear(&heard, &DigestNameResolver(&self.world, &self.name_hashes));
-            self.invariants.hear(&heard, self.world.store()).map_err(|broken| self.self_check_error(broken))?;
-            self.statistics.hear(&heard, self.world.store(), &self.pdb_requirements);
+            let observed = ObservedEvent { at: now, event, fact: *fact };
+            self.digest.hear(&observed, &DigestNameResolver { world: &self.world, hashes: &self.name_hashes });
+            self.invariants.hear(&observed, self.world.store()).map_err(|broken| self.self_check_error(broken))?;
+            self.statistics.hear(&observed, self.world.store(), &self.pdb_requirements);
             if let Some(harms) = &mut self.impact_tracker {
                 let state =
                     RunState { spec: self.world.spec(), store: self.world.store(), statistics: &self.statistics };
-                harms.observe(&heard, state);
+                harms.observe(&observed, state);
             }
             if !self.custom_invariants.is_empty() {
                 self.check_custom_invariants(event);
             }
-            self.faults.on_trace_event(&heard, &mut self.world);
+            self.faults.on_trace_event(&observed, &mut self.world);
             raft |= matches!(fact, Fact::MemberLeads { .. } | Fact::MemberStarted { .. } | Fact::MemberStopped { .. });
             if let Some(recorder) = self.recorder.as_mut().filter(|_| is_recorded) {
-                recorder.record_trace_event(heard, &self.world);
+                recorder.record_trace_event(observed, &self.world);
             }
         }
         facts.clear();
@@ -463,8 +408,8 @@ impl Simulation {
     }
 
     fn check_custom_invariants(&mut self, event: u64) {
-        let truth = ClusterState::new(self.world.now(), &self.statistics, self.world.store(), self.world.spec());
-        self.custom_invariants.ask(&truth, event);
+        let cluster = ClusterState::new(self.world.now(), &self.statistics, self.world.store(), self.world.spec());
+        self.custom_invariants.ask(&cluster, event);
     }
 
     /// Ends the run at `at`: counts the remaining client requests, flushes the remaining trace events and runs the
@@ -496,29 +441,6 @@ impl Simulation {
         }
         Ok(())
     }
-
-    pub(super) fn finish(
-        mut self,
-        scenario: &Scenario,
-        ending: &UpgradeEnding,
-        limit: SimulationLimitReached,
-    ) -> Result<FinishedRun, RunError> {
-        let digest = self.digest.hex();
-        let recorder = self.recorder.take();
-        let trace = recorder.map(|recorder| recorder.into_trace(&self.world, self.faults.fault_labels(&self.world)));
-        let mut outcome = evaluate::build_outcome(scenario, &self, ending, limit, digest, self.seed, trace.as_ref());
-        if self.totals_only {
-            return Ok(FinishedRun { outcome, trace });
-        }
-        // A large cluster has many upgrade steps. To limit peak memory, copy the node names into one string and drop
-        // the cluster model before building the list of steps.
-        let labels = self.world.cloud().instances().iter().map(|instance| instance.label.as_str()).collect_vec();
-        let labels = labels.join("\n");
-        let steps = self.statistics.steps;
-        drop(self.world);
-        outcome.upgrade.steps = evaluate::steps_with_node_names(&steps, &labels.lines().collect_vec(), &scenario.spec);
-        Ok(FinishedRun { outcome, trace })
-    }
 }
 
 /// The healthy pods that each PodDisruptionBudget requires at the full replica count. Percentages round up.
@@ -536,7 +458,7 @@ fn pdb_healthy_pod_requirements(spec: &Spec) -> Arc<[PdbDemand]> {
 pub fn settles_within(spec: &Spec) -> Span {
     let most = |dist: &Dist| dist.max().unwrap_or_else(|| dist.quantile(Ratio::from_ppm(999_999)));
     let machine = |machine: &MachineSpec, group: &NodeGroupSpec| {
-        // A node group retries a failed launch after a back-off, so add that back-off to the replacement time.
+        // Start with the longest back-off after which a node group retries a failed instance launch.
         group.retry.1
             + most(&machine.shutdown)
             + most(&machine.launch)
@@ -555,23 +477,4 @@ pub fn settles_within(spec: &Spec) -> Span {
     let machines = pools.chain([machine(&plane.machine, &plane.group)]);
     let slowest = machines.max().unwrap_or_default() + spec.apps.iter().map(app).max().unwrap_or_default();
     MIN_UPGRADE_STALL_TIMEOUT.max((slowest + spec.control_plane.controllers.toleration) * 2)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::scenario::{self, shipped};
-
-    #[test]
-    fn a_lower_outcome_detail_changes_no_verdict_or_request_loss() {
-        let plan = scenario::parse("plan.toml", shipped::find("no-prestop").unwrap().text, &[], None).unwrap();
-        let whole = run(&plan, 2, RunOptions::default()).unwrap().outcome;
-        assert!(whole.requests.lost > 0 && !whole.workloads.is_empty());
-        for needs in [OutcomeDetailLevel::Totals, OutcomeDetailLevel::Findings] {
-            let part = run_with_detail_level(needs, &plan, 2, RunOptions::default()).unwrap().outcome;
-            assert_eq!((&part.digest, &part.reasons), (&whole.digest, &whole.reasons));
-            assert_eq!((part.requests.lost, part.requests.exposed_s), (whole.requests.lost, whole.requests.exposed_s));
-            assert_eq!(part.workloads == whole.workloads, needs == OutcomeDetailLevel::Findings);
-        }
-    }
 }

@@ -1,7 +1,7 @@
-//! Extends the search for fixes to avoidable harm that one injected fault causes.
+//! Searches for changes that let an upgrade tolerate one injected fault (`advise --faults 1`).
 //!
-//! A full search over seeds and faults finds that harm. Each candidate fix is then tested by injecting the fault kinds
-//! involved at every candidate time. A second full search confirms the result.
+//! A full search over seeds and faults first finds the harm that a better upgrade plan could avoid. Each candidate fix
+//! is then tested by injecting only the fault kinds that caused this harm. Another full search confirms the result.
 
 use serde::Serialize;
 
@@ -10,16 +10,18 @@ use super::search::{FixSearch, TestedScenarioChanges};
 use super::trials::MultiSeedResults;
 use crate::prove::ask::ProveOptions;
 use crate::prove::assess::risk::StoredRisk;
-use crate::prove::explore::flaws;
 use crate::prove::findings::Problem;
+use crate::prove::proof::flaws;
 use crate::prove::report::Proof;
-use crate::prove::stored::batch::SearchFailure;
+use crate::prove::runs::batch::SearchFailure;
+use crate::scenario::Scenario;
 use crate::sim::outcome::Verdict;
 
-/// The most full fault searches to run after the first. Each can reveal avoidable harm that earlier problems hid.
+/// How often the search over seeds and faults is repeated after applying fixes. Each repeat can reveal harm that the
+/// problems just fixed had hidden.
 const MAX_FOLLOW_UP_FAULT_SEARCHES: usize = 4;
 
-/// The results of the default search over seeds and faults, with one fault per run.
+/// How the scenario with the advised changes fares when one fault is injected per run.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct SingleFaultResults {
@@ -41,23 +43,22 @@ pub(super) struct FaultToleranceFixResult {
     problems: Vec<Problem>,
 }
 
-impl FixSearch<'_, '_, '_, '_> {
-    /// Adds the changes that remove the flaws (avoidable harm from faults) of `state`, which must already pass without
-    /// faults.
+impl FixSearch<'_, '_> {
+    /// Extends the changes in `state` until the upgrade tolerates one injected fault, as far as possible. `state` must
+    /// already pass without faults.
     pub(super) fn fix_avoidable_fault_harm(
         &mut self,
         state: &mut TestedScenarioChanges,
     ) -> Result<FaultToleranceFixResult, SearchFailure> {
-        let ask = ProveOptions { statics: false, ..ProveOptions::default() };
-        let mut proof = self.prove_with_one_fault(state, &ask)?;
+        let options = ProveOptions { statics: false, ..ProveOptions::default() };
+        let mut proof = self.prove_with_one_fault(state, &options)?;
         let flaws_before = StoredRisk::from_risks(&proof.risks.flaws);
-        let mut problems =
-            flaws::diagnose_fault_harms(&state.scenario, &ask, &proof, self.trial_runner.runner.stop_flag())?;
+        let mut problems = flaws::diagnose_fault_harms(&state.scenario, &options, &proof, self.runner.stop_flag())?;
         for _ in 0..MAX_FOLLOW_UP_FAULT_SEARCHES {
             if problems.is_empty() || self.is_out_of_time() {
                 break;
             }
-            for kind in proof.risks.flaws.iter().filter_map(|flaw| flaws::fault_kind_of_worst_run(flaw, &ask)) {
+            for kind in proof.risks.flaws.iter().filter_map(|flaw| flaws::fault_kind_of_worst_run(flaw, &options)) {
                 if !self.fault_kinds.iter().any(|known| std::ptr::eq(*known, kind)) {
                     self.fault_kinds.push(kind);
                 }
@@ -70,9 +71,8 @@ impl FixSearch<'_, '_, '_, '_> {
                 break;
             }
             *state = improved;
-            proof = self.prove_with_one_fault(state, &ask)?;
-            problems =
-                flaws::diagnose_fault_harms(&state.scenario, &ask, &proof, self.trial_runner.runner.stop_flag())?;
+            proof = self.prove_with_one_fault(state, &options)?;
+            problems = flaws::diagnose_fault_harms(&state.scenario, &options, &proof, self.runner.stop_flag())?;
         }
         self.fault_kinds.clear();
         let results = SingleFaultResults {
@@ -88,35 +88,32 @@ impl FixSearch<'_, '_, '_, '_> {
     fn prove_with_one_fault(
         &self,
         state: &TestedScenarioChanges,
-        request: &ProveOptions,
+        options: &ProveOptions,
     ) -> Result<Proof, SearchFailure> {
-        self.trial_runner.runner.report_progress("proving with one fault", 0, 0);
-        flaws::run_nested_fault_search(&state.scenario, request, self.trial_runner.runner.work_for_nested_search())
+        self.runner.report_progress("proving with one fault", 0, 0);
+        flaws::run_nested_fault_search(&state.scenario, options, self.runner.work_for_nested_search())
     }
 
-    /// Injects the fault kinds that fixes must tolerate into `plan`, and returns the problems that they cause.
-    pub(super) fn problems_under_faults(
-        &self,
-        plan: &crate::scenario::Scenario,
-    ) -> Result<Vec<Problem>, SearchFailure> {
+    /// Injects the fault kinds that fixes must tolerate into `scenario`, and returns the problems that they cause.
+    pub(super) fn problems_under_faults(&self, scenario: &Scenario) -> Result<Vec<Problem>, SearchFailure> {
         if self.fault_kinds.is_empty() {
             return Ok(Vec::new());
         }
-        let ask = flaws::quick_proof_options(self.fault_kinds.clone());
-        let proof = flaws::run_nested_fault_search(plan, &ask, self.trial_runner.runner.work_for_nested_search())?;
-        flaws::diagnose_fault_harms(plan, &ask, &proof, self.trial_runner.runner.stop_flag())
+        let options = flaws::quick_proof_options(self.fault_kinds.clone());
+        let proof = flaws::run_nested_fault_search(scenario, &options, self.runner.work_for_nested_search())?;
+        flaws::diagnose_fault_harms(scenario, &options, &proof, self.runner.stop_flag())
     }
 
-    /// Adds the results of the search with one injected fault to advice that already passes without faults.
+    /// Adds to `advice` the verdict under one injected fault, and the problems that remain under it.
     pub(super) fn add_single_fault_proof_results(
         &self,
         advice: &mut Advice,
-        original_scenario: &crate::scenario::Scenario,
+        original_scenario: &Scenario,
         state: &TestedScenarioChanges,
-        hardened: FaultToleranceFixResult,
+        fault_fixes: FaultToleranceFixResult,
     ) {
         let mut left = MultiSeedResults::default();
-        left.add_problems(hardened.problems);
+        left.add_problems(fault_fixes.problems);
         for finding in self.remaining_findings(original_scenario, state, &left) {
             let of = finding.workload.clone().unwrap_or_else(|| finding.invariant.clone());
             let why = format!("after one fault: {}. {} Fix: {}", finding.problem, finding.description(), finding.fix);
@@ -124,8 +121,8 @@ impl FixSearch<'_, '_, '_, '_> {
             advice.findings.push(finding);
         }
         if advice.verdict == Verdict::Holds {
-            advice.verdict = hardened.results.verdict;
+            advice.verdict = fault_fixes.results.verdict;
         }
-        advice.with_faults = Some(hardened.results);
+        advice.with_faults = Some(fault_fixes.results);
     }
 }

@@ -19,17 +19,17 @@ pub use result::{
     SeedResults as Came,
 };
 
-use super::explore::search::ENUMERATED_SEED;
 use super::findings::ProblemSubject;
-use super::remedies::{Cause, SettingChange};
+use super::options::ENUMERATED_SEED;
+use super::remedies::Cause;
 use super::review::{self, AssumptionReview, ProgressAndCancellation};
-use super::stored::batch::{BatchRunner, ExecOptions, SearchFailure, catch_run_failure};
+use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_enumerated_run_failure};
 use crate::base::Collect;
 use crate::scenario::assumed::AssumptionTopic;
 use crate::scenario::{self, ObjectName, Scenario, Severity};
 use crate::sim;
-use search::{FixSearch, ScenarioFixStep, TestedScenarioChanges};
-use trials::{CandidateFixRunner, MultiSeedResults, none_if_cluster_never_healthy};
+use search::{FixSearch, TestedScenarioChanges};
+use trials::{CandidateFixRunner, ResultsByStartUp, ScenarioSeeds, effective_changes, none_if_cluster_never_healthy};
 
 // The names of earlier releases.
 pub use self::{AdviseOptions as Question, quick_advice as next};
@@ -42,10 +42,10 @@ pub struct AdviseOptions {
     pub seeds: u64,
     /// Scenario paths that must not change, such as `app.web.replicas` or `strategy`.
     pub keep: Vec<String>,
-    /// The limit on simulation events for confirming the advice; fewer seeds are used to stay within it. Events count
-    /// several times in a cluster with many client groups, where they take longer. `None` means all seeds.
+    /// The limit on simulation events for confirming the advised changes; fewer seeds are used to stay within it. In a
+    /// cluster with many simulated clients, each event is slower and counts as several. `None` means no limit.
     pub events: Option<u64>,
-    /// If above 0, the advised changes must also pass the default search with one injected fault.
+    /// If above 0, the advised changes must also let the upgrade tolerate one fault, as in `rollproof prove`.
     pub faults: u32,
 }
 
@@ -57,7 +57,7 @@ impl Default for AdviseOptions {
 
 /// The most simulation events of a run for which [`quick_advice`] can suggest a fix in about a second.
 pub const SHORT_RUN: u64 = 150_000;
-/// The most seeds on which candidate fixes are compared at first. Runs longer than [`SHORT_RUN`] get fewer seeds.
+/// The most seeds on which the search for fixes starts. It uses fewer if a run has more than [`SHORT_RUN`] events.
 const MAX_INITIAL_ADVICE_SEEDS: u64 = 4;
 /// The fewest seeds on which the advised changes are confirmed, however long a run takes.
 const MIN_FIX_CONFIRMATION_SEEDS: u64 = 8;
@@ -65,58 +65,60 @@ const MIN_FIX_CONFIRMATION_SEEDS: u64 = 8;
 const SLOW_START_SEED_STRIDE: usize = 4;
 /// The number of seeds that run between two checks for new problems while the advice is confirmed.
 const SEEDS_PER_CONFIRM_BATCH: usize = 16;
-/// The most times that the search for fixes resumes because a confirming seed shows a new problem.
+/// How often the search for fixes is repeated because the fixes failed on a seed that was meant to confirm them.
 const MAX_FIX_SEARCH_RESUMPTIONS: usize = 3;
 /// The most failing seeds that are added to the search for fixes after each failed attempt to confirm the fixes.
 const MAX_SEEDS_ADDED_PER_FIX_SEARCH_RETRY: usize = 2;
 
-/// Searches for changes with which the scenario holds. Once [`ExecOptions::over`] is true, it returns the best result that it
-/// has simulated so far.
+/// Searches for changes with which the scenario holds. Once [`ExecOptions::over`] is true, it returns the best result
+/// that it has simulated so far.
 ///
 /// # Errors
 /// If the unchanged scenario cannot be simulated, or the search is interrupted.
-pub fn advise(plan: &Scenario, asked: &AdviseOptions, work: &mut ExecOptions<'_>) -> Result<Advice, SearchFailure> {
-    let runner = BatchRunner::new(work)?;
+pub fn advise(
+    scenario: &Scenario,
+    options: &AdviseOptions,
+    exec: &mut ExecOptions<'_>,
+) -> Result<Advice, SearchFailure> {
+    let runner = BatchRunner::new(exec)?;
     let stop = Some(runner.stop_flag());
     runner.report_progress("testing the unchanged scenario", 0, 0);
-    let review = catch_run_failure(ENUMERATED_SEED, Vec::new, || AssumptionReview::new(plan, ENUMERATED_SEED, stop))?;
-    let basis = review.scenario_to_simulate(plan);
-    let mut search = FixSearch::new(&basis, CandidateFixRunner::new(&basis, &runner), &asked.keep, ENUMERATED_SEED);
+    let review = catch_enumerated_run_failure(|| AssumptionReview::new(scenario, ENUMERATED_SEED, stop))?;
+    let effective = review.scenario_to_simulate(scenario);
+    let mut search = FixSearch::new(&effective, &runner, &options.keep, ENUMERATED_SEED);
     let mut unchanged = search.simulate_original_scenario()?;
     let cost = search.trial_runner.weighted_events_per_run();
     search.fixes_similar_workloads = cost > SHORT_RUN;
-    search.seeds =
-        (1..=(MAX_INITIAL_ADVICE_SEEDS * SHORT_RUN / cost).min(MAX_INITIAL_ADVICE_SEEDS).min(asked.seeds).max(1))
-            .collect_vec();
+    let initial_seeds = (MAX_INITIAL_ADVICE_SEEDS * SHORT_RUN / cost).min(MAX_INITIAL_ADVICE_SEEDS).min(options.seeds);
+    search.seeds = (1..=initial_seeds.max(1)).collect_vec();
     if search.seeds.len() > 1 {
         unchanged = search.simulate_original_scenario()?;
     }
-    let affordable = asked.events.map_or(asked.seeds, |most| (most / cost).max(MIN_FIX_CONFIRMATION_SEEDS));
-    let all = (1..=affordable.min(asked.seeds).max(1)).collect_vec();
+    let affordable = options.events.map_or(options.seeds, |most| (most / cost).max(MIN_FIX_CONFIRMATION_SEEDS));
+    let all = (1..=affordable.min(options.seeds).max(1)).collect_vec();
     let (mut state, mut confirmed) = search.find_and_confirm_changes(&mut unchanged, &all)?;
     let holds = confirmed.normal_start.failing_seeds.is_empty() && state.unfixed_drain_blockers.is_empty();
-    let hardened = (asked.faults > 0 && holds).then(|| search.fix_avoidable_fault_harm(&mut state)).transpose()?;
-    let had_flaws = hardened.as_ref().is_some_and(|hardened| !hardened.results.flaws_before.is_empty());
+    let fault_fixes = (options.faults > 0 && holds).then(|| search.fix_avoidable_fault_harm(&mut state)).transpose()?;
+    let had_flaws = fault_fixes.as_ref().is_some_and(|fault_fixes| !fault_fixes.results.flaws_before.is_empty());
     if had_flaws {
         (confirmed, _) = search.confirm_on_unused_seeds(&state, &all, false)?;
     }
-    let mut advice = search.build_advice(plan, &unchanged, &state, confirmed)?;
-    if let Some(hardened) = hardened {
-        search.add_single_fault_proof_results(&mut advice, plan, &state, hardened);
+    let mut advice = search.build_advice(scenario, &unchanged, &state, confirmed)?;
+    if let Some(fault_fixes) = fault_fixes {
+        search.add_single_fault_proof_results(&mut advice, scenario, &state, fault_fixes);
     }
-    // Skip measuring each change's effect if some are for fault tolerance: fault-free runs make those look useless.
+    // Measure the effect of each change only if runs are short and no change is for fault tolerance. The measurement
+    // uses fault-free runs, in which such a change would look useless.
     if search.trial_runner.weighted_events_per_run() <= SHORT_RUN && !had_flaws {
         search.measure_without_each_change(&state, &mut advice.changes)?;
     }
     advice.application_changes = search.workloads_needing_code_changes(&state)?;
-    let changed =
-        CandidateFixRunner::new(plan, &runner).scenario_with_changes(&search::effective_changes(&state.steps));
-    let advised = review.scenario_to_simulate(changed.as_ref().unwrap_or(plan));
+    let changed = CandidateFixRunner::new(scenario, &runner).scenario_with_steps(&state.steps);
+    let advised = review.scenario_to_simulate(changed.as_ref().unwrap_or(scenario));
     let monitor = ProgressAndCancellation::new(stop, runner.work_for_nested_search().progress);
-    advice.caveats =
-        catch_run_failure(ENUMERATED_SEED, Vec::new, || review.caveats(&advised, advice.verdict, monitor))?;
+    advice.caveats = catch_enumerated_run_failure(|| review.caveats(&advised, advice.verdict, monitor))?;
     advice.verdict = advice.caveats.caveat_adjusted_verdict(advice.verdict);
-    advice.existing_problems = sim::pre_upgrade_problems(&basis, ENUMERATED_SEED);
+    advice.existing_problems = sim::pre_upgrade_problems(&effective, ENUMERATED_SEED);
     advice.document = changed.as_ref().map(scenario::document).unwrap_or_default();
     Ok(advice)
 }
@@ -126,30 +128,29 @@ pub fn advise(plan: &Scenario, asked: &AdviseOptions, work: &mut ExecOptions<'_>
 ///
 /// # Errors
 /// As [`advise`].
-pub fn quick_advice(plan: &Scenario, seed: u64, work: &mut ExecOptions<'_>) -> Result<Option<Advice>, SearchFailure> {
-    let runner = BatchRunner::new(work)?;
-    let mut search = FixSearch::new(plan, CandidateFixRunner::new(plan, &runner), &[], seed);
+pub fn quick_advice(
+    scenario: &Scenario,
+    seed: u64,
+    exec: &mut ExecOptions<'_>,
+) -> Result<Option<Advice>, SearchFailure> {
+    let runner = BatchRunner::new(exec)?;
+    let mut search = FixSearch::new(scenario, &runner, &[], seed);
     let mut unchanged = search.simulate_original_scenario()?;
     if unchanged.normal_start.failing_seeds.is_empty() {
         return Ok(None);
     }
     let (state, confirmed) = search.find_and_confirm_changes(&mut unchanged, &[seed])?;
-    search.build_advice(plan, &unchanged, &state, confirmed).map(Some)
+    search.build_advice(scenario, &unchanged, &state, confirmed).map(Some)
 }
 
-struct FixConfirmationResults {
-    normal_start: MultiSeedResults,
-    slow_start: MultiSeedResults,
-}
-
-impl FixSearch<'_, '_, '_, '_> {
+impl FixSearch<'_, '_> {
     /// Finds scenario changes that make the upgrade pass, and confirms them on `all_seeds`. A seed that shows a new
     /// problem joins the search, and the original scenario (`unchanged`) is then simulated on it too.
     fn find_and_confirm_changes(
         &mut self,
         unchanged: &mut TestedScenarioChanges,
         all_seeds: &[u64],
-    ) -> Result<(TestedScenarioChanges, FixConfirmationResults), SearchFailure> {
+    ) -> Result<(TestedScenarioChanges, ResultsByStartUp), SearchFailure> {
         let (mut state, mut resumptions) = (unchanged.clone(), 0);
         loop {
             state = self.apply_fixes_until_none_left(state)?;
@@ -160,8 +161,8 @@ impl FixSearch<'_, '_, '_, '_> {
                 return Ok((state, confirmed));
             }
             resumptions += 1;
-            // With few seeds, also fix similar workloads. Fixing only the workloads that failed on those seeds would
-            // leave no unused seed to confirm the result.
+            // If there are few seeds, also fix the workloads that are configured like a failing one. Otherwise the
+            // search would use up all seeds to find failing workloads, and leave none to confirm the fixes.
             self.fixes_similar_workloads |= all_seeds.len() <= 2 * SEEDS_PER_CONFIRM_BATCH
                 && self.trial_runner.weighted_events_per_run() > SHORT_RUN / MAX_INITIAL_ADVICE_SEEDS;
             self.seeds.extend(new_seeds);
@@ -178,7 +179,8 @@ impl FixSearch<'_, '_, '_, '_> {
         unchanged: &TestedScenarioChanges,
         state: TestedScenarioChanges,
     ) -> Result<TestedScenarioChanges, SearchFailure> {
-        // An upgrade that was blocked never reached its later problems, so those are not regressions.
+        // If the unchanged scenario blocks the upgrade, it hides all later problems. New problems then do not count as
+        // regressions.
         let was_blocked = unchanged.normal_start.problems.values().any(|problem| problem.severity == Severity::Blocks);
         let is_no_worse = |state: &TestedScenarioChanges| {
             let is_serious =
@@ -190,12 +192,8 @@ impl FixSearch<'_, '_, '_, '_> {
         if is_no_worse(&state) {
             return Ok(state);
         }
-        self.add_fix_steps_that_pass(
-            unchanged.clone(),
-            &state.steps,
-            &is_no_worse,
-            "the usual fix would violate another objective",
-        )
+        let reason = "the usual fix would violate another objective";
+        self.add_fix_steps_that_pass(unchanged.clone(), &state.steps, &is_no_worse, reason)
     }
 
     /// Tests the fixes on seeds not used to find them. If `stop_at_new_problem`, stops at and returns the first seeds
@@ -205,36 +203,27 @@ impl FixSearch<'_, '_, '_, '_> {
         state: &TestedScenarioChanges,
         all_seeds: &[u64],
         stop_at_new_problem: bool,
-    ) -> Result<(FixConfirmationResults, Vec<u64>), SearchFailure> {
+    ) -> Result<(ResultsByStartUp, Vec<u64>), SearchFailure> {
         let mut confirmed =
-            FixConfirmationResults { normal_start: state.normal_start.clone(), slow_start: state.slow_start.clone() };
+            ResultsByStartUp { normal_start: state.normal_start.clone(), slow_start: state.slow_start.clone() };
         let rest = all_seeds.iter().copied().filter(|seed| !self.seeds.contains(seed)).collect_vec();
-        let slow_runs = if state.slow_start_plan.is_some() { rest.len() / SLOW_START_SEED_STRIDE } else { 0 };
-        self.trial_runner.runner.report_progress("confirming on more seeds", 0, (rest.len() + slow_runs) as u64);
+        let slow_runs = if state.slow_start_scenario.is_some() { rest.len() / SLOW_START_SEED_STRIDE } else { 0 };
+        self.runner.report_progress("confirming on more seeds", 0, (rest.len() + slow_runs) as u64);
         for seeds in rest.chunks(SEEDS_PER_CONFIRM_BATCH).take_while(|_| !self.is_out_of_time()) {
-            let slow_seeds =
-                &seeds[..state.slow_start_plan.as_ref().map_or(0, |_| seeds.len() / SLOW_START_SEED_STRIDE)];
-            let slow_plan = state.slow_start_plan.as_ref().unwrap_or(&state.scenario);
-            let [usual, slow] = self.trial_runner.run_scenarios_until(
-                [(&state.scenario, seeds), (slow_plan, slow_seeds)],
-                self.trial_runner.runner.timeout_callback(),
+            let slow_seeds = &seeds[..seeds.len() / SLOW_START_SEED_STRIDE];
+            let results = self.trial_runner.run_both_start_ups(
+                ScenarioSeeds { scenario: &state.scenario, seeds },
+                state.slow_start_scenario.as_ref().map(|scenario| ScenarioSeeds { scenario, seeds: slow_seeds }),
+                self.runner.timeout_callback(),
             )?;
-            let is_new = |subject: &ProblemSubject| {
-                let is_blocker = subject.workload().is_some_and(|app| state.unfixed_drain_blockers.contains_key(&app));
-                !is_blocker && !state.problems.contains_key(subject)
-            };
-            let usual_seeds = usual.failing_seeds.iter().filter(|(_, subjects)| subjects.iter().any(is_new));
-            let slow_seeds = slow
-                .failing_seeds
-                .iter()
-                .filter(|(_, all_seeds)| all_seeds.iter().any(|it| it.workload().is_some() && is_new(it)));
-            let new = usual_seeds
-                .chain(slow_seeds)
-                .map(|(seed, _)| *seed)
-                .take(MAX_SEEDS_ADDED_PER_FIX_SEARCH_RETRY)
-                .collect_set();
-            confirmed.normal_start.add(usual);
-            confirmed.slow_start.add(slow);
+            let is_new =
+                |subject: &ProblemSubject| !state.is_unfixed_blocker(subject) && !state.problems.contains_key(subject);
+            let is_new_in_workload = |subject: &ProblemSubject| subject.workload().is_some() && is_new(subject);
+            let normal = results.normal_start.failing_seeds.iter().filter(|(_, subjects)| subjects.iter().any(is_new));
+            let slow = results.slow_start.failing_seeds.iter().filter(|(_, it)| it.iter().any(is_new_in_workload));
+            let new =
+                normal.chain(slow).map(|(seed, _)| *seed).take(MAX_SEEDS_ADDED_PER_FIX_SEARCH_RETRY).collect_set();
+            confirmed.add_seeds(results);
             if stop_at_new_problem && !new.is_empty() && !self.is_out_of_time() {
                 return Ok((confirmed, new.into_iter().collect_vec()));
             }
@@ -242,25 +231,24 @@ impl FixSearch<'_, '_, '_, '_> {
         Ok((confirmed, Vec::new()))
     }
 
-    /// Measures each advised change's effect by simulating without it, and stores the results in `needed`. One set of
-    /// runs omits a scenario key for all workloads at once.
+    /// Simulates the advice without each of its changes, and stores the results in each change's `without` field. To
+    /// save runs, one scenario key is omitted for all workloads at once.
     fn measure_without_each_change(
         &self,
         state: &TestedScenarioChanges,
         needed: &mut [AdvisedChange],
     ) -> Result<(), SearchFailure> {
-        let changes = search::effective_changes(&state.steps);
+        let changes = effective_changes(&state.steps);
         let mut without: BTreeMap<String, SeedResults> = BTreeMap::new();
         let keys = changes.iter().map(|change| change.setting.key).collect_set();
         for key in keys.into_iter().take_while(|_| !self.is_out_of_time()) {
-            let mut steps: Vec<ScenarioFixStep> = state.steps.clone();
+            let mut steps = state.steps.clone();
             steps.iter_mut().for_each(|step| step.changes.retain(|change| change.setting.key != key));
             let Some(tried) = self.evaluate_candidate(steps, &state.unfixed_drain_blockers)? else { continue };
             for step in &state.steps {
+                let results = result::fix_results_for_problem(&step.subject, &tried);
                 let of_key = step.changes.iter().filter(|change| change.setting.key == key);
-                without.extend(of_key.map(|change: &SettingChange| {
-                    (change.path(), result::fix_results_for_problem(&step.subject, &tried))
-                }));
+                without.extend(of_key.map(|change| (change.path(), results)));
             }
         }
         for change in needed {
@@ -272,26 +260,17 @@ impl FixSearch<'_, '_, '_, '_> {
     /// The workloads that would still drop requests with worse assumptions about SIGTERM handling and keep-alive
     /// clients. Only their own code can prevent that.
     fn workloads_needing_code_changes(&self, state: &TestedScenarioChanges) -> Result<Vec<ObjectName>, SearchFailure> {
-        let changed = self
-            .trial_runner
-            .scenario_with_changes(&search::effective_changes(&state.steps))
-            .filter(|_| !self.is_out_of_time());
-        let Some(worse) = changed.and_then(|plan| {
-            review::with_worse_assumptions(&plan, &[AssumptionTopic::Sigterm, AssumptionTopic::KeepAlive])
-        }) else {
+        let changed = self.trial_runner.scenario_with_steps(&state.steps).filter(|_| !self.is_out_of_time());
+        let topics = [AssumptionTopic::Sigterm, AssumptionTopic::KeepAlive];
+        let Some(worse) = changed.and_then(|changed| review::with_worse_assumptions(&changed, &topics)) else {
             return Ok(Vec::new());
         };
         let worse = worse.without_eviction_blockers(&state.unfixed_drain_blockers.keys().copied().collect_set());
-        let [tried] =
-            none_if_cluster_never_healthy(self.trial_runner.run_scenarios_on_seeds([(&worse, &self.seeds[..])]))?
-                .unwrap_or_default();
+        let tried =
+            none_if_cluster_never_healthy(self.trial_runner.run_seeds(&worse, &self.seeds))?.unwrap_or_default();
         let is_cut = |cause: &Cause| matches!(cause, Cause::CutConnections | Cause::IgnoresSigterm);
-        let cut = tried
-            .problems
-            .values()
-            .filter(|it| it.causes.iter().any(is_cut) && !state.problems.contains_key(&it.subject));
-        Ok(cut
-            .filter_map(|problem| Some(worse.workload_object_name(problem.subject.workload()?).clone()))
-            .collect_vec())
+        let new = tried.problems.values().filter(|problem| !state.problems.contains_key(&problem.subject));
+        let apps = new.filter(|problem| problem.causes.iter().any(is_cut)).filter_map(|it| it.subject.workload());
+        Ok(apps.map(|app| worse.workload_object_name(app).clone()).collect_vec())
     }
 }

@@ -4,20 +4,19 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::FixConfirmationResults;
-use super::search::{self, FixSearch, TestedScenarioChanges};
-use super::trials::MultiSeedResults;
+use super::search::{FixSearch, TestedScenarioChanges};
+use super::trials::{MultiSeedResults, ResultsByStartUp, effective_changes};
 use crate::base::{Collect, DynSort};
 use crate::prove::findings::{self, Problem, ProblemSubject};
 use crate::prove::remedies::{self, ScenarioIndex, SettingChange};
-use crate::prove::stored::batch::SearchFailure;
+use crate::prove::runs::batch::SearchFailure;
 use crate::scenario::{ObjectName, Scenario};
-use crate::sim::MODEL_VERSION;
 use crate::sim::caveats::Caveats;
 use crate::sim::findings::Finding;
 use crate::sim::outcome::{LIMIT, ScenarioId, Verdict};
+use crate::sim::{MODEL_VERSION, Outcome};
 
-/// The results of a scenario on the seeds that were simulated.
+/// A scenario's results over several seeds: how many failed, the requests lost, and the worst duration and cost.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
 pub struct SeedResults {
     /// The number of seeds that were simulated.
@@ -34,6 +33,28 @@ pub struct SeedResults {
     pub extra_node_hours: f64,
 }
 
+impl SeedResults {
+    pub(in crate::prove) fn from_run(outcome: &Outcome) -> SeedResults {
+        SeedResults {
+            seeds: 1,
+            failing: u64::from(outcome.verdict != Verdict::Holds),
+            lost: outcome.requests.lost,
+            exposed_s: outcome.requests.exposed_s,
+            seconds: outcome.upgrade.seconds,
+            extra_node_hours: outcome.cost.extra_node_hours,
+        }
+    }
+
+    pub(in crate::prove) fn add_seeds(&mut self, more: SeedResults) {
+        self.seeds += more.seeds;
+        self.failing += more.failing;
+        self.lost += more.lost;
+        self.exposed_s = self.exposed_s.max(more.exposed_s);
+        self.seconds = self.seconds.max(more.seconds);
+        self.extra_node_hours = self.extra_node_hours.max(more.extra_node_hours);
+    }
+}
+
 /// An advised change to one scenario key.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct AdvisedChange {
@@ -47,10 +68,10 @@ pub struct AdvisedChange {
     pub about: &'static str,
     /// The drawback of the change, such as `more pods to run`.
     pub cost: &'static str,
-    /// The equivalent field of a manifest; empty if there is none.
+    /// The Kubernetes manifest field that corresponds to the changed scenario key. Empty if there is none.
     pub field: &'static str,
-    /// The workload's results without this change, with slow start-ups if those are worse. `seeds` is 0 if this was not
-    /// simulated, as for large clusters.
+    /// The workload's results with all advised changes except this one. They come from the runs with slow pod start-ups
+    /// if more of those fail. `seeds` is 0 if this was not simulated, as for large clusters.
     pub without: SeedResults,
 }
 
@@ -58,12 +79,12 @@ pub struct AdvisedChange {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Fix {
-    /// The problem before the changes. Its `fix` lists the changes in words.
+    /// The problem as it was before the advised changes. The finding's `fix` field describes those changes.
     #[serde(flatten)]
     pub finding: Finding,
     /// The scenario key ([`AdvisedChange::path`]) of each change, such as `app.web.pre_stop`.
     pub paths: Vec<String>,
-    /// Whether the problem occurs only if pods start more slowly, or exit sooner, than assumed.
+    /// Whether the problem appeared only in the pessimistic runs, where pods start slowly and exit at once on SIGTERM.
     pub only_with_slow_start: bool,
     /// If set, the problem was not observed in this workload but in the named one, which is configured alike. Only
     /// advice for large clusters, which is tested on few seeds, has such fixes.
@@ -82,13 +103,9 @@ pub struct RemainingProblem {
 
 impl RemainingProblem {
     pub(in crate::prove) fn from_finding(finding: &Finding) -> RemainingProblem {
-        RemainingProblem {
-            of: finding
-                .workload
-                .clone()
-                .unwrap_or_else(|| finding.id.rsplit(':').next().unwrap_or_default().to_owned()),
-            why: format!("{}. {} Fix: {}", finding.problem, finding.description(), finding.fix),
-        }
+        let invariant = || finding.id.rsplit(':').next().unwrap_or_default().to_owned();
+        let why = format!("{}. {} Fix: {}", finding.problem, finding.description(), finding.fix);
+        RemainingProblem { of: finding.workload.clone().unwrap_or_else(invariant), why }
     }
 }
 
@@ -106,7 +123,7 @@ pub struct Advice {
     pub strategy: String,
     /// The verdict on the scenario with the changes.
     pub verdict: Verdict,
-    /// The unsimulated input and assumed values that limit the result.
+    /// What the verdict does not cover: manifest contents that could not be simulated, and values that were assumed.
     #[serde(flatten)]
     pub caveats: Caveats,
     /// Problems that the cluster had before the upgrade.
@@ -118,7 +135,8 @@ pub struct Advice {
     pub after: SeedResults,
     /// The results with the changes if pods take 60 s to start. `seeds` is 0 if that was not simulated.
     pub slow_start: SeedResults,
-    /// The results with one injected fault. `None` if they were not requested, or the scenario fails without faults.
+    /// The results with one injected fault per run. `None` unless `--faults` was given and the changed scenario passes
+    /// without faults.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub with_faults: Option<super::SingleFaultResults>,
     /// The advised changes, starting with the changes for the worst problem.
@@ -149,7 +167,8 @@ impl Advice {
     }
 }
 
-/// A candidate fix's results for one workload or invariant. Uses the slow-start runs if more of those fail.
+/// The failing seeds, lost requests and time at risk of one workload or invariant under the changes in `state`. They
+/// come from the runs with slow pod start-ups if more of those fail.
 pub(super) fn fix_results_for_problem(subject: &ProblemSubject, state: &TestedScenarioChanges) -> SeedResults {
     let of = |tried: &MultiSeedResults| {
         let evidence = tried.problems.get(subject).map(|problem| &problem.evidence);
@@ -160,8 +179,8 @@ pub(super) fn fix_results_for_problem(subject: &ProblemSubject, state: &TestedSc
             ..tried.totals
         }
     };
-    let (usual, slow) = (of(&state.normal_start), of(&state.slow_start));
-    if slow.failing > usual.failing { slow } else { usual }
+    let (at_normal_start, slow) = (of(&state.normal_start), of(&state.slow_start));
+    if slow.failing > at_normal_start.failing { slow } else { at_normal_start }
 }
 
 fn advised_change(change: &SettingChange) -> AdvisedChange {
@@ -176,32 +195,25 @@ fn advised_change(change: &SettingChange) -> AdvisedChange {
     }
 }
 
-fn finding_with_location(index: &ScenarioIndex<'_>, original_scenario: &Scenario, problem: &Problem) -> Finding {
-    let found = findings::describe_problem(index, problem, None);
-    let location =
-        found.location.clone().or_else(|| original_scenario.workload_source_location(problem.subject.workload()?));
-    Finding { location, at_s: None, chain: Vec::new(), ..found }
+/// A problem's finding without its time and causal chain, which differ from seed to seed.
+fn finding_for_all_seeds(index: &ScenarioIndex<'_>, original_scenario: &Scenario, problem: &Problem) -> Finding {
+    Finding { at_s: None, chain: Vec::new(), ..findings::describe_problem(index, original_scenario, problem, None) }
 }
 
-impl FixSearch<'_, '_, '_, '_> {
-    /// Builds the advice, except for the parts that need further simulations. `original_scenario` supplies the
-    /// workloads' source locations.
+impl FixSearch<'_, '_> {
+    /// Builds the advice from the results before the changes (`unchanged`) and after them (`state`, `confirmed`). The
+    /// caller adds the caveats, the results with faults and the effect of each single change.
     pub(super) fn build_advice(
         &self,
         original_scenario: &Scenario,
         unchanged: &TestedScenarioChanges,
         state: &TestedScenarioChanges,
-        confirmed: FixConfirmationResults,
+        confirmed: ResultsByStartUp,
     ) -> Result<Advice, SearchFailure> {
-        let plan = self.index.plan;
-        let after = match self
-            .trial_runner
-            .scenario_with_changes(&search::effective_changes(&state.steps))
-            .filter(|_| !state.unfixed_drain_blockers.is_empty())
-        {
-            Some(still_blocked) => {
-                self.trial_runner.run_scenarios_on_seeds([(&still_blocked, &self.seeds[..])])?[0].totals
-            }
+        let scenario = self.index.scenario;
+        let changed = self.trial_runner.scenario_with_steps(&state.steps);
+        let after = match changed.filter(|_| !state.unfixed_drain_blockers.is_empty()) {
+            Some(still_blocked) => self.trial_runner.run_seeds(&still_blocked, &self.seeds)?.totals,
             None => confirmed.normal_start.totals,
         };
         let findings = self.remaining_findings(original_scenario, state, &confirmed.normal_start);
@@ -215,9 +227,9 @@ impl FixSearch<'_, '_, '_, '_> {
         let (fixes, changes) = self.fixes_and_changes(original_scenario, unchanged, state);
         Ok(Advice {
             schema: 1,
-            scenario: ScenarioId { name: plan.name.clone(), hash: plan.hash.clone() },
+            scenario: ScenarioId { name: scenario.name.clone(), hash: scenario.hash.clone() },
             model_version: MODEL_VERSION.to_owned(),
-            strategy: plan.strategy.name().to_owned(),
+            strategy: scenario.strategy.name().to_owned(),
             verdict: match (after.failing, findings.is_empty()) {
                 (0, _) => Verdict::Holds,
                 (_, true) => Verdict::Undecided,
@@ -248,7 +260,7 @@ impl FixSearch<'_, '_, '_, '_> {
         state: &TestedScenarioChanges,
     ) -> (Vec<Fix>, Vec<AdvisedChange>) {
         let mut changes =
-            search::effective_changes(&state.steps).into_iter().map(|change| (change.path(), change)).collect_map();
+            effective_changes(&state.steps).into_iter().map(|change| (change.path(), change)).collect_map();
         let mut paths: BTreeMap<&ProblemSubject, Vec<String>> = BTreeMap::new();
         for step in &state.steps {
             let known = paths.entry(&step.subject).or_default();
@@ -256,15 +268,18 @@ impl FixSearch<'_, '_, '_, '_> {
             known.extend(new);
         }
         let fix = |(subject, paths): (&ProblemSubject, Vec<String>)| {
-            let usual = unchanged.normal_start.problems.get(subject);
-            let finding =
-                finding_with_location(&self.index, original_scenario, usual.or(self.original_problems.get(subject))?);
+            let at_normal_start = unchanged.normal_start.problems.get(subject);
+            let finding = finding_for_all_seeds(
+                &self.index,
+                original_scenario,
+                at_normal_start.or(self.original_problems.get(subject))?,
+            );
             let fix = remedies::summarize_changes(paths.iter().filter_map(|path| changes.get(path).copied()));
-            let example = self.similar_workloads.get(subject).copied().filter(|_| usual.is_none());
+            let example = self.similar_workloads.get(subject).copied().filter(|_| at_normal_start.is_none());
             let observed = example.map_or_else(|| subject.clone(), ProblemSubject::Workload);
             let only_with_slow_start = !unchanged.normal_start.problems.contains_key(&observed)
                 && unchanged.slow_start.problems.contains_key(&observed);
-            let observed_in = example.map(|app| self.index.plan.workload_object_name(app).clone());
+            let observed_in = example.map(|app| self.index.scenario.workload_object_name(app).clone());
             let problem = observed_in.as_ref().map(|other| format!("same risk as {}", other.qualified()));
             let finding = Finding { fix, problem: problem.unwrap_or_else(|| finding.problem.clone()), ..finding };
             Some(Fix { finding, paths, only_with_slow_start, observed_in })
@@ -284,25 +299,24 @@ impl FixSearch<'_, '_, '_, '_> {
         confirmed: &MultiSeedResults,
     ) -> Vec<Finding> {
         let index = ScenarioIndex::new(&state.scenario);
-        let is_blocker = |problem: &&Problem| {
-            problem.subject.workload().is_some_and(|it| state.unfixed_drain_blockers.contains_key(&it))
-        };
+
         let blockers = state.unfixed_drain_blockers.values().map(|problem| (&self.index, problem));
-        let others = confirmed.problems.values().filter(|it| !is_blocker(it)).map(|problem| (&index, problem));
+        let others = confirmed
+            .problems
+            .values()
+            .filter(|it| !state.is_unfixed_blocker(&it.subject))
+            .map(|problem| (&index, problem));
         let describe = |(index, problem): (&ScenarioIndex<'_>, &Problem)| {
             let remedy = index.remedy_for_causes(problem.subject.workload(), &problem.causes);
-            let is_kept = remedy
-                .best_practices
-                .iter()
-                .chain(remedy.alternatives.iter().flatten())
-                .any(|it| self.changes_protected_key(it));
+            let mut changes = remedy.best_practices.iter().chain(remedy.alternatives.iter().flatten());
+            let is_kept = changes.any(|change| self.changes_protected_key(change));
             let fix = match self.withdrawal_reasons.get(&problem.subject) {
                 Some(why) => format!("no safe change, because {why}"),
                 None if is_kept => format!("{}, which --keep rules out", remedy.summary()),
                 None if self.is_out_of_time() => remedy.summary(),
                 None => problem.runbook.as_ref().and_then(|blame| blame.fix.clone()).unwrap_or(remedy.manual_steps),
             };
-            Finding { fix, ..finding_with_location(index, original_scenario, problem) }
+            Finding { fix, ..finding_for_all_seeds(index, original_scenario, problem) }
         };
         let mut findings = blockers.chain(others).map(describe).collect_vec();
         findings.dyn_sort_by_key(findings::finding_sort_key);

@@ -8,54 +8,46 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::peers::{self, ProblemInferredFromPeer};
-use super::trials::{CandidateFixRunner, MultiSeedResults, none_if_cluster_never_healthy, with_slow_start};
+use super::trials::ResultsByStartUp;
+use super::trials::{
+    CandidateFixRunner, MultiSeedResults, ScenarioFixStep, ScenarioSeeds, effective_changes,
+    none_if_cluster_never_healthy, with_slow_start,
+};
 use crate::base::{Collect, Span};
 use crate::prove::findings::{Problem, ProblemSubject};
 use crate::prove::remedies::{Remedy, ScenarioIndex, SettingChange, change};
-use crate::prove::stored::batch::SearchFailure;
+use crate::prove::runs::batch::{BatchRunner, SearchFailure};
 use crate::scenario::{Scenario, Severity};
 use crate::world::ids::AppId;
 
 /// The most rounds of applying candidate fixes. Each round uncovers problems that the fixed ones had hidden.
 const MAX_FIX_SEARCH_ROUNDS: usize = 12;
-/// The most values that are tried for one scenario key.
 const MAX_TRIED_VALUES_PER_KEY: usize = 3;
-/// A change helps only if omitting it raises the time at risk of dropping requests by more than 50% plus this margin.
-/// An estimate of the noise between two runs that differ in unrelated settings.
+/// A change is judged to help only if, without it, the time at risk of dropping requests rises by more than 50% plus
+/// this margin. An estimate of the noise between two runs that differ in unrelated settings.
 const REQUEST_RISK_TIME_NOISE_MARGIN: Span = Span::millis(100);
 
-/// Advised scenario changes that are applied and withdrawn together.
-#[derive(Clone, Debug)]
-pub(super) struct ScenarioFixStep {
-    pub(super) changes: Vec<SettingChange>,
-    /// Whether the changes are standard practice, and so are kept even if the simulated seeds do not need them.
-    is_standard_practice: bool,
-    pub(super) subject: ProblemSubject,
-}
-
-/// A set of changes with its results on the search's seeds.
+/// A candidate set of scenario changes, with the results of simulating it.
 #[derive(Clone, Debug)]
 pub(super) struct TestedScenarioChanges {
     pub(super) steps: Vec<ScenarioFixStep>,
-    /// The drain blockers that no change removes. They are simulated as removed, so that the other fixes can be tested.
+    /// The workloads that block node drains and that no change fixes. Their pods are made evictable in the simulation,
+    /// so that the other fixes can be tested.
     pub(super) unfixed_drain_blockers: BTreeMap<AppId, Problem>,
     /// The scenario with `steps` applied and without the `unfixed_drain_blockers`.
     pub(super) scenario: Scenario,
     /// `scenario` with slow pod start-ups, if any workload is to be tested that way.
-    pub(super) slow_start_plan: Option<Scenario>,
+    pub(super) slow_start_scenario: Option<Scenario>,
     pub(super) normal_start: MultiSeedResults,
     pub(super) slow_start: MultiSeedResults,
     /// The problems found with normal start-ups, slow start-ups or injected faults.
     pub(super) problems: BTreeMap<ProblemSubject, Problem>,
 }
 
-/// The changes in effect. A later step overrides an earlier one's value for the same key.
-pub(super) fn effective_changes(steps: &[ScenarioFixStep]) -> Vec<&SettingChange> {
-    let mut seen = BTreeSet::new();
-    let latest_first = steps.iter().flat_map(|step| &step.changes).rev();
-    let mut changes = latest_first.filter(|change| seen.insert(change.path())).collect_vec();
-    changes.reverse();
-    changes
+impl TestedScenarioChanges {
+    pub(super) fn is_unfixed_blocker(&self, subject: &ProblemSubject) -> bool {
+        subject.workload().is_some_and(|app| self.unfixed_drain_blockers.contains_key(&app))
+    }
 }
 
 fn is_upgrade_blocker_or_lasting_outage(problem: &Problem) -> bool {
@@ -81,44 +73,39 @@ struct CandidateFixCacheKey {
     drain_blockers: Vec<AppId>,
 }
 
-/// The cached results of a candidate fix on the seeds simulated so far.
-#[derive(Clone, Default)]
-struct CandidateFixResults {
-    normal_start: MultiSeedResults,
-    slow_start: MultiSeedResults,
-}
-
-pub(super) struct FixSearch<'p, 'c, 'a, 'w> {
-    pub(super) trial_runner: CandidateFixRunner<'p, 'c, 'a, 'w>,
+pub(super) struct FixSearch<'p, 'w> {
+    pub(super) runner: &'p BatchRunner<'p, 'w>,
+    pub(super) trial_runner: CandidateFixRunner<'p, 'w>,
     pub(super) index: ScenarioIndex<'p>,
     /// The scenario keys that must not change (`--keep`).
     protected_keys: &'p [String],
     /// The seeds on which candidate fixes are compared. Seeds are only ever appended.
     pub(super) seeds: Vec<u64>,
-    cached_results: RefCell<BTreeMap<CandidateFixCacheKey, CandidateFixResults>>,
-    /// Whether a standard fix is also applied to the workloads that are configured alike.
+    cached_results: RefCell<BTreeMap<CandidateFixCacheKey, ResultsByStartUp>>,
+    /// Whether a standard-practice fix for one workload is also applied to the workloads with the same configuration.
     pub(super) fixes_similar_workloads: bool,
-    /// Maps each workload that was fixed only as a precaution to the similar workload that showed the problem.
+    /// For each workload that was fixed only because it is configured like a failing one, that failing workload.
     pub(super) similar_workloads: BTreeMap<ProblemSubject, AppId>,
-    /// The values that were tried, by scenario key.
+    /// The TOML values that candidate fixes have already tried, by scenario key.
     tried_values: BTreeMap<String, Vec<String>>,
     pub(super) original_problems: BTreeMap<ProblemSubject, Problem>,
-    /// The workloads and invariants whose changes were withdrawn, each with the reason.
+    /// For each workload or invariant whose suggested fix was abandoned, the reason to show to the user.
     pub(super) withdrawal_reasons: BTreeMap<ProblemSubject, String>,
     /// The fault kinds that each candidate fix must also tolerate.
     pub(super) fault_kinds: Vec<&'static crate::fault::FaultEntry>,
 }
 
-impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
+impl<'p, 'w> FixSearch<'p, 'w> {
     pub(super) fn new(
-        plan: &'p Scenario,
-        trials: CandidateFixRunner<'p, 'c, 'a, 'w>,
+        scenario: &'p Scenario,
+        runner: &'p BatchRunner<'p, 'w>,
         protected_keys: &'p [String],
         seed: u64,
     ) -> Self {
         FixSearch {
-            trial_runner: trials,
-            index: ScenarioIndex::new(plan),
+            runner,
+            trial_runner: CandidateFixRunner::new(scenario, runner),
+            index: ScenarioIndex::new(scenario),
             protected_keys,
             seeds: vec![seed],
             cached_results: RefCell::default(),
@@ -132,12 +119,12 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
     }
 
     pub(super) fn is_out_of_time(&self) -> bool {
-        self.trial_runner.runner.timeout_callback()()
+        self.runner.timeout_callback()()
     }
 
     /// Simulates the unchanged scenario. Unlike for a candidate fix, a failure to run is an error.
     pub(super) fn simulate_original_scenario(&self) -> Result<TestedScenarioChanges, SearchFailure> {
-        self.simulate_candidate(self.index.plan.clone(), Vec::new(), BTreeMap::new())
+        self.simulate_candidate(self.index.scenario.clone(), Vec::new(), BTreeMap::new())
     }
 
     /// Simulates a candidate set of changes. `None` if they make the scenario invalid or the cluster never healthy.
@@ -146,26 +133,23 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         steps: Vec<ScenarioFixStep>,
         blockers: &BTreeMap<AppId, Problem>,
     ) -> Result<Option<TestedScenarioChanges>, SearchFailure> {
-        let Some(plan) = self.trial_runner.scenario_with_changes(&effective_changes(&steps)) else { return Ok(None) };
-        let plan = if blockers.is_empty() {
-            plan
-        } else {
-            plan.without_eviction_blockers(&blockers.keys().copied().collect_set())
-        };
-        none_if_cluster_never_healthy(self.simulate_candidate(plan, steps, blockers.clone()))
+        let Some(scenario) = self.trial_runner.scenario_with_steps(&steps) else { return Ok(None) };
+        let blocking_apps = blockers.keys().copied().collect_set();
+        let scenario = if blockers.is_empty() { scenario } else { scenario.without_eviction_blockers(&blocking_apps) };
+        none_if_cluster_never_healthy(self.simulate_candidate(scenario, steps, blockers.clone()))
     }
 
     fn simulate_candidate(
         &self,
-        plan: Scenario,
+        scenario: Scenario,
         steps: Vec<ScenarioFixStep>,
         blockers: BTreeMap<AppId, Problem>,
     ) -> Result<TestedScenarioChanges, SearchFailure> {
         // Test slow pod start-ups for each changed workload, and for each workload whose start-up time is only assumed.
         let changed = steps.iter().filter_map(|step| step.subject.workload()).collect_set();
         let is_tested = |app: &AppId| changed.contains(app) || self.index.is_start_up_time_assumed(*app);
-        let served = plan.spec.apps.ids().filter(|app| self.index.has_clients(*app));
-        let slow_plan = with_slow_start(&plan, served.filter(is_tested));
+        let served = scenario.spec.apps.ids().filter(|app| self.index.has_clients(*app));
+        let slow_plan = with_slow_start(&scenario, served.filter(is_tested));
         let values =
             effective_changes(&steps).into_iter().map(|change| (change.path(), change.value.clone())).collect_map();
         let candidate = CandidateFixCacheKey {
@@ -173,17 +157,17 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
             changed_workloads: changed,
             drain_blockers: blockers.keys().copied().collect_vec(),
         };
-        let CandidateFixResults { normal_start: usual, slow_start: slow } =
-            self.simulate_missing_seeds(candidate, &plan, slow_plan.as_ref())?;
+        let ResultsByStartUp { normal_start: usual, slow_start: slow } =
+            self.simulate_missing_seeds(candidate, &scenario, slow_plan.as_ref())?;
         let mut both = usual.clone();
         both.add_problems(slow.problems.values().filter(|problem| problem.subject.workload().is_some()).cloned());
-        both.add_problems(self.problems_under_faults(&plan)?);
+        both.add_problems(self.problems_under_faults(&scenario)?);
         both.problems.retain(|subject, _| subject.workload().is_none_or(|app| !blockers.contains_key(&app)));
         Ok(TestedScenarioChanges {
             steps,
             unfixed_drain_blockers: blockers,
-            scenario: plan,
-            slow_start_plan: slow_plan,
+            scenario,
+            slow_start_scenario: slow_plan,
             normal_start: usual,
             slow_start: slow,
             problems: both.problems,
@@ -194,17 +178,17 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
     fn simulate_missing_seeds(
         &self,
         candidate: CandidateFixCacheKey,
-        plan: &Scenario,
-        slow_start_plan: Option<&Scenario>,
-    ) -> Result<CandidateFixResults, SearchFailure> {
+        scenario: &Scenario,
+        slow_start_scenario: Option<&Scenario>,
+    ) -> Result<ResultsByStartUp, SearchFailure> {
         let mut known = self.cached_results.borrow().get(&candidate).cloned().unwrap_or_default();
         let seeds = &self.seeds[known.normal_start.totals.seeds as usize..];
-        let [usual, slow_start_plan] = self.trial_runner.run_scenarios_on_seeds([
-            (plan, seeds),
-            slow_start_plan.map_or((plan, &[]), |slow_start_plan| (slow_start_plan, seeds)),
-        ])?;
-        known.normal_start.add(usual);
-        known.slow_start.add(slow_start_plan);
+        let slow_start = slow_start_scenario.map(|scenario| ScenarioSeeds { scenario, seeds });
+        known.add_seeds(self.trial_runner.run_both_start_ups(
+            ScenarioSeeds { scenario, seeds },
+            slow_start,
+            &|| false,
+        )?);
         self.cached_results.borrow_mut().insert(candidate, known.clone());
         Ok(known)
     }
@@ -220,7 +204,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
             if self.is_out_of_time() {
                 break;
             }
-            self.trial_runner.runner.report_progress("testing fixes, round", round as u64, 0);
+            self.runner.report_progress("testing fixes, round", round as u64, 0);
             let Some(next) = self.apply_next_untried_fixes(&state)? else { break };
             state = next;
             if !state.problems.values().any(|problem| self.is_new_permanent_problem(problem)) {
@@ -238,8 +222,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
                 .is_some_and(|original| !is_upgrade_blocker_or_lasting_outage(original))
     }
 
-    /// Applies the next untried scenario change for every problem, and simulates the result. `None` if there is nothing
-    /// left to try.
+    /// Applies the next untried scenario change for every problem, and simulates the result. `None` if none is left.
     fn apply_next_untried_fixes(
         &mut self,
         state: &TestedScenarioChanges,
@@ -283,11 +266,10 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         if let Some(next) = self.evaluate_candidate(all(), &blockers)? {
             return Ok(Some(next));
         }
-        // The candidate fix could not be simulated. Usually its added replicas do not fit, so retry with more nodes.
-        let nodes = self
-            .trial_runner
-            .scenario_with_changes(&effective_changes(&all()))
-            .and_then(|plan| ScenarioIndex::new(&plan).grow_node_pool_change(None));
+        // The scenario with the fixes could not be simulated, usually because the added replicas do not fit. Retry with
+        // a larger node pool.
+        let changed = self.trial_runner.scenario_with_steps(&all());
+        let nodes = changed.and_then(|changed| ScenarioIndex::new(&changed).grow_node_pool_change(None));
         if let Some((nodes, step)) = nodes.filter(|nodes| !self.changes_protected_key(nodes)).zip(added.first()) {
             let nodes =
                 ScenarioFixStep { changes: vec![nodes], is_standard_practice: false, subject: step.subject.clone() };
@@ -313,8 +295,11 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
             let subject = problem.subject.clone();
             let step =
                 self.next_untried_fix_step(&subject, index.remedy_for_causes(subject.workload(), &problem.causes));
-            let is_blocker = subject.workload().is_some_and(|app| state.unfixed_drain_blockers.contains_key(&app));
-            let Some(step) = step.filter(|step| step.is_standard_practice && !is_blocker) else { continue };
+
+            let Some(step) = step.filter(|step| step.is_standard_practice && !state.is_unfixed_blocker(&subject))
+            else {
+                continue;
+            };
             steps.push(step);
             if let Entry::Vacant(original) = self.original_problems.entry(subject.clone()) {
                 original.insert(problem);
@@ -324,7 +309,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         steps
     }
 
-    /// Returns the first of a problem's candidate fixes (`remedy`) that `--keep` allows and that is still untried.
+    /// The first set of changes in `remedy` that `--keep` allows and that has not been tried yet.
     fn next_untried_fix_step(&self, subject: &ProblemSubject, remedy: Remedy) -> Option<ScenarioFixStep> {
         if self.withdrawal_reasons.contains_key(subject) {
             return None;
@@ -374,24 +359,21 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
     ) -> Result<TestedScenarioChanges, SearchFailure> {
         let mut parts = vec![steps];
         while let Some(part) = parts.pop().filter(|_| !self.is_out_of_time()) {
-            match (
-                self.evaluate_candidate([&state.steps, part].concat(), &state.unfixed_drain_blockers)?
-                    .filter(is_acceptable),
-                part,
-            ) {
+            let candidate = self.evaluate_candidate([&state.steps, part].concat(), &state.unfixed_drain_blockers)?;
+            match (candidate.filter(is_acceptable), part) {
                 (Some(next), _) => state = next,
-                (None, []) => {}
                 (None, [step]) if step.is_standard_practice => {
                     drop(self.withdrawal_reasons.insert(step.subject.clone(), rejection_reason.to_owned()))
                 }
-                (None, [_]) => {}
+                (None, [] | [_]) => {}
                 (None, _) => parts.extend([&part[part.len() / 2..], &part[..part.len() / 2]]),
             }
         }
         Ok(state)
     }
 
-    /// Removes the optional changes that do not help, one scenario key at a time, starting with the latest key.
+    /// Removes the advised changes without which the results are no worse, one scenario key at a time, newest first.
+    /// Changes that are standard practice are always kept.
     fn remove_useless_fix_steps(
         &mut self,
         mut state: TestedScenarioChanges,
@@ -406,7 +388,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
             if self.is_out_of_time() {
                 break;
             }
-            self.trial_runner.runner.report_progress("removing changes that do not help", 0, 0);
+            self.runner.report_progress("removing changes that do not help", 0, 0);
             let rest = state.steps.iter().filter(|step| key_of(step) != Some(key)).cloned().collect_vec();
             let Some(without) = self.evaluate_candidate(rest, &state.unfixed_drain_blockers)? else { continue };
             let needs =
@@ -418,9 +400,8 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
                 true => needs(&step.subject),
                 false => is_needed_by_any,
             };
-            let (needed, useless): (Vec<ScenarioFixStep>, Vec<ScenarioFixStep>) =
-                state.steps.iter().cloned().partition(is_needed);
-            // Forget that the removed changes were tried, because they may help on additional seeds.
+            let (needed, useless): (Vec<_>, Vec<_>) = state.steps.iter().cloned().partition(is_needed);
+            // Mark the removed changes as untried again, because they may help on seeds that are added later.
             for change in useless.iter().flat_map(|step| &step.changes) {
                 self.tried_values.remove(&change.path());
             }

@@ -23,20 +23,20 @@ use crate::sim::outcome::{LIMIT, Verdict};
 use crate::sim::{Outcome, RunError};
 use crate::world::ids::AppId;
 
-/// How many of the most harmful control runs (same faults, no upgrade) are repeated, in rotation, with the upgrade's
-/// leader failovers and API reconnections.
+/// The upgrade's leader failovers and API reconnections are replayed in at most this many control runs (same faults, no
+/// upgrade), chosen for doing the most harm.
 const MAX_REPLAYED_CONTROL_RUNS: usize = 3;
 
-pub(crate) fn scenario_limits_time_at_risk(plan: &Scenario, fault_count: u32) -> bool {
-    explicitly_limited_invariants(plan, fault_count).contains(laws::NO_EXPOSURE)
+pub(crate) fn scenario_limits_time_at_risk(scenario: &Scenario, fault_count: u32) -> bool {
+    explicitly_limited_invariants(scenario, fault_count).contains(laws::NO_EXPOSURE)
 }
 
 /// Compares failing runs with control runs (same faults, no upgrade), for one scenario and one number of faults.
 pub(crate) struct HarmClassifier {
     control_runs: ControlRuns,
     objective: Objective,
-    /// Invariants that `[objective.faults.N]` limits. Violating one counts even if the faults also do so without an
-    /// upgrade.
+    /// The invariants for which `[objective.faults.N]` sets a limit. Violating one fails the plan even if the same
+    /// faults also violate it without an upgrade.
     explicitly_limited_invariants: BTreeSet<&'static str>,
     /// The workloads whose findings the scenario accepts, each with the accepted severity.
     accepted_findings: BTreeSet<(AppId, Severity)>,
@@ -44,7 +44,7 @@ pub(crate) struct HarmClassifier {
     at_risk_time_limits: BTreeMap<AppId, Span>,
     /// Whether harm from faults that no upgrade plan can avoid also makes the plan fail.
     fails_on_residual_risk: bool,
-    /// Whether a provider runs the control plane and the input says nothing about it.
+    /// Whether the control plane is managed by a provider, so that its size and failover times are only assumed.
     is_control_plane_assumed: bool,
 }
 
@@ -81,47 +81,47 @@ impl HarmBeyondControlRuns {
 struct RunToClassify<'r> {
     outcome: &'r Outcome,
     faults: &'r [InjectedFault<'r>],
-    cancel_flag: &'r AtomicBool,
+    stop: &'r AtomicBool,
 }
 
-/// The worst harm in the control runs (same faults, no upgrade) of one run.
+/// The worst harm that a run's faults do without an upgrade, with which that run is compared.
 struct HarmInControlRuns {
     without_upgrade: WorstHarm,
-    /// The worst harm to clients in the runs without an upgrade. Includes the runs that reproduce the leader changes
-    /// and API reconnections in `failovers`.
+    /// The worst harm in the same runs without an upgrade, and in further runs that also replay the upgrade's leader
+    /// failovers and API reconnections.
     with_replayed_failovers: WorstHarm,
     failovers: Vec<ControlPlaneFailover>,
 }
 
 impl HarmClassifier {
-    /// Creates a classifier of fault harm. `plan` must already have the pass criteria for this number of faults.
-    pub(crate) fn new(plan: &Scenario, faults: u32) -> HarmClassifier {
+    /// Creates a classifier of fault harm. `scenario` must already have the pass criteria for this number of faults.
+    pub(crate) fn new(scenario: &Scenario, faults: u32) -> HarmClassifier {
         HarmClassifier {
-            control_runs: ControlRuns::new(plan),
-            objective: plan.objective.clone(),
-            explicitly_limited_invariants: explicitly_limited_invariants(plan, faults),
-            accepted_findings: accepted_outages_and_errors(plan),
-            at_risk_time_limits: plan.time_at_risk_limits().clone(),
-            fails_on_residual_risk: plan.strict,
-            is_control_plane_assumed: plan.spec.control_plane.managed
-                && plan.layout.control_plane.hidden_from_scheduler,
+            control_runs: ControlRuns::new(scenario),
+            objective: scenario.objective.clone(),
+            explicitly_limited_invariants: explicitly_limited_invariants(scenario, faults),
+            accepted_findings: accepted_outages_and_errors(scenario),
+            at_risk_time_limits: scenario.time_at_risk_limits().clone(),
+            fails_on_residual_risk: scenario.strict,
+            is_control_plane_assumed: scenario.spec.control_plane.managed
+                && scenario.layout.control_plane.hidden_from_scheduler,
         }
     }
 
-    /// Copies this classifier's pass criteria for `plan`, a scenario that was reduced to a counterexample.
-    pub(crate) fn for_minimized_scenario(&self, plan: &Scenario) -> HarmClassifier {
-        let (objective, explicit) = (self.objective.clone(), self.explicitly_limited_invariants.clone());
+    /// Copies this classifier's pass criteria for `scenario`, a scenario that was reduced to a counterexample.
+    pub(crate) fn for_minimized_scenario(&self, scenario: &Scenario) -> HarmClassifier {
         HarmClassifier {
-            control_runs: ControlRuns::new(plan),
-            objective,
-            explicitly_limited_invariants: explicit,
-            accepted_findings: accepted_outages_and_errors(plan),
-            at_risk_time_limits: plan.time_at_risk_limits().clone(),
+            control_runs: ControlRuns::new(scenario),
+            objective: self.objective.clone(),
+            explicitly_limited_invariants: self.explicitly_limited_invariants.clone(),
+            accepted_findings: accepted_outages_and_errors(scenario),
+            at_risk_time_limits: scenario.time_at_risk_limits().clone(),
             ..*self
         }
     }
 
-    /// Removes the violations that do not refute the plan from `outcome`, and updates its verdict.
+    /// Removes from `outcome` the invariant violations that are not the upgrade plan's fault, and updates its verdict.
+    /// Those are violations that the same faults also cause without an upgrade, or that no upgrade plan can avoid.
     pub(crate) fn classify(
         &self,
         outcome: &mut Outcome,
@@ -131,31 +131,23 @@ impl HarmClassifier {
         if outcome.verdict != Verdict::Refuted || faults.is_empty() {
             return Ok(HarmClassification::default());
         }
-        let run = RunToClassify { outcome, faults, cancel_flag: stop };
+        let run = RunToClassify { outcome, faults, stop };
         if !outcome.reasons.iter().any(|reason| self.is_compared_with_control_runs(&reason.law)) {
             let flaws = self.harm_beyond_control_runs(outcome, &WorstHarm::default());
-            return Ok(HarmClassification {
-                harm_without_upgrade: None,
-                violations: self.build_violations(run, ViolationClass::Flaw, &flaws, None),
-            });
+            let violations = self.build_violations(run, ViolationClass::Flaw, &flaws, None);
+            return Ok(HarmClassification { harm_without_upgrade: None, violations });
         }
         let sample = self.control_runs.standard_control_runs(faults, stop)?;
-        let mut classified = HarmClassification {
-            harm_without_upgrade: Some(sample.worst.cluster_harm.clone()),
-            violations: Vec::new(),
-        };
-        let mut refuting = Vec::new();
+        let (mut violations, mut refuting) = (Vec::new(), Vec::new());
         if !self.harm_beyond_control_runs(outcome, &sample.worst).is_empty() {
             let compared = self.compare_with_control_runs(run, &sample)?;
-            let (beyond, mut flaws) = (
-                self.harm_beyond_control_runs(outcome, &compared.without_upgrade),
-                self.harm_beyond_control_runs(outcome, &compared.with_replayed_failovers),
-            );
+            let beyond = self.harm_beyond_control_runs(outcome, &compared.without_upgrade);
+            let mut flaws = self.harm_beyond_control_runs(outcome, &compared.with_replayed_failovers);
             let is_providers = self.is_managed_control_plane_risk(faults, &flaws);
             if is_providers {
                 flaws.clear();
             }
-            classified.violations = match (flaws.is_empty(), is_providers) {
+            violations = match (flaws.is_empty(), is_providers) {
                 (false, _) => self.build_violations(run, ViolationClass::Flaw, &flaws, Some(&compared)),
                 (true, false) => self.build_violations(run, ViolationClass::Unavoidable, &beyond, Some(&compared)),
                 (true, true) => self.build_violations(run, ViolationClass::Provider, &beyond, Some(&compared)),
@@ -166,7 +158,7 @@ impl HarmClassifier {
             !self.is_compared_with_control_runs(law) || refuting.iter().any(|excess| excess.invariant == law)
         };
         outcome.reasons.retain(|reason| refutes(&reason.law));
-        let harms = classified.violations.iter().map(|violation| &violation.example);
+        let harms = violations.iter().map(|violation| &violation.example);
         if let Some(worst) =
             harms.filter(|example| example.measure != HarmMetric::Invariant).max_by_key(|it| it.severity_key())
         {
@@ -178,11 +170,12 @@ impl HarmClassifier {
             Some(reason) if reason.law == LIMIT => Verdict::Undecided,
             Some(_) => Verdict::Refuted,
         };
-        Ok(classified)
+        Ok(HarmClassification { harm_without_upgrade: Some(sample.worst.cluster_harm.clone()), violations })
     }
 
-    /// Builds the pass criteria for a counterexample file. Fixed limits replace the comparison with control runs (same
-    /// faults, no upgrade). A run with `time_at_risk` of dropping requests still exceeds them.
+    /// Builds the pass criteria for a counterexample file, which is replayed without control runs (same faults, no
+    /// upgrade). Their harm, `control_cost`, becomes a fixed limit. `time_at_risk` is that of the failing run, which
+    /// must still exceed the limit.
     pub(crate) fn counterexample_objective(
         &self,
         control_cost: &ControlRunHarm,
@@ -193,8 +186,9 @@ impl HarmClassifier {
             let limit =
                 |allowed: Span| control_cost.tolerated_time_at_risk_ns().map(|most| allowed + Span::nanos(most));
             let limit = objective.max_exposed.and_then(limit);
-            // The counterexample's pass criteria limit only the cluster-wide time at risk of dropping requests. If only
-            // one workload exceeded its limit, keep the fault-free limit so that the replay still fails.
+            // A counterexample can limit only the whole cluster's time at risk of dropping requests. Raise that limit
+            // only if the run still exceeds it. Otherwise, as when just one workload did worse, the replay would no
+            // longer fail.
             if time_at_risk.is_none_or(|time_at_risk| limit.is_some_and(|limit| time_at_risk > limit)) {
                 objective.max_exposed = limit;
             }
@@ -210,8 +204,8 @@ impl HarmClassifier {
         laws::find(invariant).is_some() && !self.explicitly_limited_invariants.contains(invariant)
     }
 
-    /// Whether all faults hit a managed control plane that the input does not describe, and the only harm beyond a run
-    /// without an upgrade is time at risk of dropping requests.
+    /// Whether the harm in `flaws` is attributed to the cloud provider. That requires that all faults hit a managed
+    /// control plane whose settings are only assumed, and that the harm is only time at risk of dropping requests.
     fn is_managed_control_plane_risk(&self, faults: &[InjectedFault<'_>], flaws: &[HarmBeyondControlRuns]) -> bool {
         self.is_control_plane_assumed
             && !flaws.is_empty()
@@ -244,11 +238,8 @@ impl HarmClassifier {
                 && all.iter().all(|known| known.invariant != *law)
             {
                 let etcd = outcome.etcd.as_ref().filter(|_| law == laws::ETCD_QUORUM);
-                all.push(excess(
-                    None,
-                    HarmMetric::Invariant,
-                    Span::nanos(etcd.map_or(0, |it| to_nanos(it.quorum_lost_s))),
-                ));
+                let without_quorum = Span::nanos(etcd.map_or(0, |etcd| to_nanos(etcd.quorum_lost_s)));
+                all.push(excess(None, HarmMetric::Invariant, without_quorum));
             }
         }
         all
@@ -261,8 +252,9 @@ impl HarmClassifier {
         let accepts = |severity| excess.app.is_none_or(|app| self.accepted_findings.contains(&(app, severity)));
         let is_accepted =
             accepts(Severity::Outage) || excess.measure == HarmMetric::TimeAtRisk && accepts(Severity::Errors);
-        // Ignore harm that the scenario accepts. If it accepts any, also ignore the cluster-wide time at risk of
-        // dropping requests, because that includes the accepted workloads.
+        // Ignore a workload's harm if the scenario accepts that finding (`--accept`). If any workload has an accepted
+        // finding or its own limit, also ignore the cluster-wide time at risk of dropping requests, which includes that
+        // workload.
         if is_accepted && !self.accepted_findings.is_empty()
             || excess.app.is_none() && !self.at_risk_time_limits.is_empty()
         {
@@ -276,8 +268,8 @@ impl HarmClassifier {
         !never_recovers && excess.observed > limit
     }
 
-    /// Called when `run` does more harm than `standard_controls`, the default control runs (same faults, no upgrade).
-    /// Searches for further control runs that do as much harm as `run`.
+    /// Runs further control runs (same faults, no upgrade) to see whether any does as much harm as `run`. Called when
+    /// `run` is worse than all of `standard_controls`, the control runs that every fault gets.
     fn compare_with_control_runs(
         &self,
         run: RunToClassify<'_>,
@@ -285,40 +277,33 @@ impl HarmClassifier {
     ) -> Result<HarmInControlRuns, RunError> {
         let harms = |controls: &WorstHarm| {
             let all = self.harm_beyond_control_runs(run.outcome, controls);
-            // Harm that follows a loss of etcd quorum always counts, even if the faults do as much without an upgrade.
+            // If the upgrade cost etcd its quorum, all harm in the run counts, so no further control run can excuse it.
             let lost_quorum = all.iter().any(|excess| excess.invariant == laws::ETCD_QUORUM);
             all.into_iter().filter(move |excess| !lost_quorum && self.is_compared_with_control_runs(&excess.invariant))
         };
-        let mut sample = Cow::Borrowed(standard_controls);
-        let mut paired = Some(ControlRuns::control_run_with_same_seed(run.faults, run.outcome.seed));
+        let RunToClassify { outcome, faults, stop } = run;
+        let (controls, mut sample) = (&self.control_runs, Cow::Borrowed(standard_controls));
+        let mut paired = Some(ControlRuns::control_run_with_same_seed(faults, outcome.seed));
         for excess in harms(&standard_controls.worst) {
-            let on_hosts = excess
-                .app
-                .map(|app| self.control_runs.control_runs_on_workload_nodes(app, run.faults))
-                .unwrap_or_default();
+            let on_hosts =
+                excess.app.map(|app| controls.control_runs_on_workload_nodes(app, faults)).unwrap_or_default();
             for trial in paired.take().into_iter().chain(on_hosts) {
                 if self.exceeds_harm_in_control_runs(&excess, &sample.worst)
-                    && let Some(measured) =
-                        self.control_runs.run_additional_control_run(trial, run.faults, run.cancel_flag)?
+                    && let Some(measured) = controls.run_additional_control_run(trial, faults, stop)?
                 {
                     sample.to_mut().add(measured);
                 }
             }
         }
-        let injected = run.faults.iter().map(|(_, at)| *at).min().unwrap_or_default();
-        let handovers = unavoidable::overlapping_failovers(&run.outcome.impact, injected);
+        let injected = faults.iter().map(|(_, at)| *at).min().unwrap_or_default();
+        let overlapping = unavoidable::overlapping_failovers(&outcome.impact, injected);
         let mut replayed = sample.worst.clone();
-        for excess in harms(&sample.worst).filter(|_| !handovers.is_empty()) {
-            for (replay, trial) in FailoverReplay::for_each_time_shift(&handovers)
+        for excess in harms(&sample.worst).filter(|_| !overlapping.is_empty()) {
+            for (replay, trial) in FailoverReplay::for_each_time_shift(&overlapping)
                 .zip(control_runs_to_replay(&sample, &excess).into_iter().cycle())
             {
                 if self.exceeds_harm_in_control_runs(&excess, &replayed)
-                    && let Some(measured) = self.control_runs.simulate_control_run(
-                        trial.clone(),
-                        run.faults,
-                        Some(replay),
-                        run.cancel_flag,
-                    )?
+                    && let Some(measured) = controls.simulate_control_run(trial.clone(), faults, Some(replay), stop)?
                 {
                     replayed.merge_max(&measured.harm);
                 }
@@ -327,7 +312,7 @@ impl HarmClassifier {
         Ok(HarmInControlRuns {
             without_upgrade: sample.worst.clone(),
             with_replayed_failovers: replayed,
-            failovers: handovers,
+            failovers: overlapping,
         })
     }
 
@@ -374,8 +359,9 @@ impl HarmClassifier {
     }
 }
 
-fn accepted_outages_and_errors(plan: &Scenario) -> BTreeSet<(AppId, Severity)> {
-    plan.accepted_findings()
+fn accepted_outages_and_errors(scenario: &Scenario) -> BTreeSet<(AppId, Severity)> {
+    scenario
+        .accepted_findings()
         .filter(|(_, severity)| matches!(severity, Severity::Outage | Severity::Errors))
         .collect_set()
 }
@@ -384,12 +370,9 @@ fn accepted_outages_and_errors(plan: &Scenario) -> BTreeSet<(AppId, Severity)> {
 /// upgrade's unavoidable leader failovers and API reconnections.
 fn control_runs_to_replay<'s>(sample: &'s ControlRunSample, excess: &HarmBeyondControlRuns) -> Vec<&'s ControlRunSpec> {
     let at_risk = HarmBeyondControlRuns { measure: HarmMetric::TimeAtRisk, ..excess.clone() };
-    let is_harmless = at_risk.worst_value_in_control_runs(&sample.worst).is_zero();
-    let mut runs = sample
-        .runs
-        .iter()
-        .filter(|run| is_harmless || !at_risk.worst_value_in_control_runs(&run.harm).is_zero())
-        .collect_vec();
+
+    let was_harmed = |harm: &WorstHarm| !at_risk.worst_value_in_control_runs(harm).is_zero();
+    let mut runs = sample.runs.iter().filter(|run| !was_harmed(&sample.worst) || was_harmed(&run.harm)).collect_vec();
     runs.dyn_sort_by_key(|run| {
         Reverse((excess.worst_value_in_control_runs(&run.harm), at_risk.worst_value_in_control_runs(&run.harm)))
     });
@@ -397,7 +380,7 @@ fn control_runs_to_replay<'s>(sample: &'s ControlRunSample, excess: &HarmBeyondC
 }
 
 /// The invariants that the scenario's `[objective.faults.N]` table for this number of faults sets a limit for.
-fn explicitly_limited_invariants(plan: &Scenario, fault_count: u32) -> BTreeSet<&'static str> {
+fn explicitly_limited_invariants(scenario: &Scenario, fault_count: u32) -> BTreeSet<&'static str> {
     const INVARIANTS_BY_OBJECTIVE_KEY: [(&str, &str); 7] = [
         ("max_lost", laws::NO_LOSS),
         ("max_exposed", laws::NO_EXPOSURE),
@@ -411,9 +394,9 @@ fn explicitly_limited_invariants(plan: &Scenario, fault_count: u32) -> BTreeSet<
         Some(ValueKind::Table(table)) => Some(table.clone()),
         Some(_) | None => None,
     };
-    let tables = table(plan.table.get("objective")).and_then(|objective| table(objective.get("faults")));
+    let tables = table(scenario.table.get("objective")).and_then(|objective| table(objective.get("faults")));
     let number =
-        plan.objective_with_faults.iter().rev().map(|(number, _)| *number).find(|number| *number <= fault_count);
+        scenario.objective_with_faults.iter().rev().map(|(number, _)| *number).find(|number| *number <= fault_count);
     let own = tables.zip(number).and_then(|(tables, number)| table(tables.get(&number.to_string())));
     let given = |(key, _): &&(&str, &'static str)| own.as_ref().is_some_and(|own| own.get(key).is_some());
     INVARIANTS_BY_OBJECTIVE_KEY.iter().filter(given).map(|(_, law)| *law).collect_set()

@@ -1,8 +1,8 @@
 //! Control runs: the faults of a run, injected into the same cluster without an upgrade.
 //!
-//! The standard control runs cover the versions before and after the upgrade, and several seeds and injection times.
-//! They also cover every equivalent fault target, because the upgrade plan does not control pod placement. The worst
-//! harm in these runs is the limit for the run with the upgrade.
+//! Every fault gets a standard set of control runs. They cover the versions before and after the upgrade, several seeds
+//! and injection times, and every equivalent fault target, because the upgrade plan does not control pod placement. A
+//! run with the upgrade may do as much harm as the worst of these runs.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,9 +13,9 @@ use super::outage;
 use super::unavoidable::FailoverReplay;
 use crate::base::{Collect, Span, Time, Version};
 use crate::fault::{FaultSpec, FaultTarget, Trigger};
-use crate::prove::explore::placement::TargetedFault;
+use crate::prove::placement::TargetedFault;
 use crate::scenario::{Scenario, SelectedStrategy};
-use crate::sim::impact::ClientDisruption;
+use crate::sim::result::workloads::ClientDisruption;
 use crate::sim::{RunError, RunOptions, Simulation, settles_within};
 use crate::strategy::none::NONE;
 use crate::world::ids::AppId;
@@ -24,11 +24,10 @@ use crate::world::spec::Spec;
 /// The fewest control runs (same faults, no upgrade) per Kubernetes version. Between this and the maximum, there is one
 /// run for each fault target.
 const MIN_CONTROL_RUNS: usize = 6;
-/// The most control runs (same faults, no upgrade) per Kubernetes version, not counting additional runs for specific
-/// workloads.
+/// The most control runs (same faults, no upgrade) per Kubernetes version. A harmed workload may get a few more.
 const MAX_CONTROL_RUNS: usize = 48;
-/// The most nodes of one workload that each get an extra control run (same faults, no upgrade). The standard control
-/// runs may inject the fault only into other nodes.
+/// The limit on extra control runs (same faults, no upgrade) that fail the nodes of one harmed workload, one run per
+/// pod. In a large cluster, the other control runs may never hit those nodes.
 const MAX_CONTROL_RUN_NODES_PER_WORKLOAD: u32 = 4;
 /// Time from the start of a control run (same faults, no upgrade) to its first fault.
 const CONTROL_RUN_WARM_UP: Span = Span::mins(2);
@@ -39,10 +38,9 @@ const CONTROL_RUN_INJECTION_STAGGER: Span = Span::millis(7_300);
 /// A fault and the time at which the run under test injected it.
 pub(crate) type InjectedFault<'f> = (&'f FaultSpec, Time);
 
-/// The parameters of one control run (same faults, no upgrade).
 #[derive(Clone, Debug)]
 pub(crate) struct ControlRunSpec {
-    /// Selects the cluster before or after the upgrade, as an index into [`ControlRuns::clusters`].
+    /// 0 selects the cluster at its version before the upgrade, and 1 the cluster at its version after it.
     cluster_index: usize,
     seed: u64,
     /// How long the run's fault injection is delayed, in multiples of [`CONTROL_RUN_INJECTION_STAGGER`].
@@ -50,7 +48,6 @@ pub(crate) struct ControlRunSpec {
     targets: Vec<FaultTarget>,
 }
 
-/// The result of one control run (same faults, no upgrade).
 #[derive(Clone, Debug)]
 pub(crate) struct ControlRunResult {
     pub(crate) parameters: ControlRunSpec,
@@ -60,7 +57,6 @@ pub(crate) struct ControlRunResult {
 /// The worst harm among some control runs (same faults, no upgrade).
 #[derive(Clone, Debug, Default)]
 pub(crate) struct WorstHarm {
-    /// The harm to the cluster as a whole.
     pub(crate) cluster_harm: ControlRunHarm,
     workload_harm: BTreeMap<AppId, ClientDisruption>,
 }
@@ -80,7 +76,6 @@ impl WorstHarm {
     }
 }
 
-/// A set of control runs (same faults, no upgrade).
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ControlRunSample {
     pub(crate) runs: Vec<Arc<ControlRunResult>>,
@@ -98,9 +93,11 @@ impl ControlRunSample {
 pub(crate) struct ControlRuns {
     /// The cluster before the upgrade and, if the version changes, after it.
     clusters: Vec<ClusterWithoutUpgrade>,
-    /// The standard control runs (same faults, no upgrade) of single faults, by fault kind and class of target.
+    /// The cached control runs (same fault, no upgrade) that every single fault is compared with. Keyed by fault kind
+    /// and by the first of its equivalent targets.
     standard_run_cache: Mutex<BTreeMap<String, Arc<ControlRunSample>>>,
-    /// Additional control runs (same faults, no upgrade) of single faults, by fault kind and run parameters.
+    /// Cached extra control runs (same fault, no upgrade) that target one workload's nodes or repeat a run's seed.
+    /// Keyed by fault kind and run parameters.
     additional_run_cache: Mutex<BTreeMap<String, Option<Arc<ControlRunResult>>>>,
 }
 
@@ -112,11 +109,11 @@ struct ClusterWithoutUpgrade {
 }
 
 impl ControlRuns {
-    pub(crate) fn new(plan: &Scenario) -> ControlRuns {
-        let plane = &plan.spec.control_plane;
+    pub(crate) fn new(scenario: &Scenario) -> ControlRuns {
+        let plane = &scenario.spec.control_plane;
         let mut versions = vec![plane.from, plane.to];
         versions.dedup();
-        let clusters = versions.into_iter().map(|version| ClusterWithoutUpgrade::new(plan, version)).collect_vec();
+        let clusters = versions.into_iter().map(|version| ClusterWithoutUpgrade::new(scenario, version)).collect_vec();
         ControlRuns { clusters, standard_run_cache: Mutex::default(), additional_run_cache: Mutex::default() }
     }
 
@@ -124,8 +121,8 @@ impl ControlRuns {
         &self.clusters[0].scenario.spec
     }
 
-    /// The standard set of control runs (same faults, no upgrade) for these faults. The intervals between the faults
-    /// are preserved.
+    /// The control runs (same faults, no upgrade) that every run with these faults is compared with. They vary the
+    /// version, seed, targets and start time, but keep the intervals between the faults.
     pub(crate) fn standard_control_runs(
         &self,
         faults: &[InjectedFault<'_>],
@@ -145,16 +142,17 @@ impl ControlRuns {
             for (cluster, index) in (0..self.clusters.len()).flat_map(|cluster| {
                 (0..targets.clamp(MIN_CONTROL_RUNS, MAX_CONTROL_RUNS)).map(move |index| (cluster, index))
             }) {
-                // Each fault steps through its targets with a different stride, to vary the combinations.
+                // With several faults, each one walks through its possible targets at a different stride, so that the
+                // runs cover different combinations of targets.
                 let target = |(fault, all): (usize, &Vec<FaultTarget>)| all[(index * (fault + 1) + fault) % all.len()];
-                // The seed decides pod placement, so change it only after a fault has hit every target once.
+                // The seed decides pod placement. Keep it the same until the fault has been tried on every target.
                 let seed = (index / targets) as u64 + 1;
                 let targets = alike.iter().enumerate().map(target).collect_vec();
                 let trial =
                     ControlRunSpec { cluster_index: cluster, seed, injection_delay_steps: index as u64, targets };
-                self.simulate_control_run(trial, faults, None, stop)?
-                    .into_iter()
-                    .for_each(|run| sample.add(Arc::new(run)));
+                if let Some(run) = self.simulate_control_run(trial, faults, None, stop)? {
+                    sample.add(Arc::new(run));
+                }
             }
             Ok(Arc::new(sample))
         })
@@ -163,16 +161,12 @@ impl ControlRuns {
     /// The control run (same faults, no upgrade) that has the same seed, and therefore initial pod placement, and the
     /// same fault targets as the run under test.
     pub(crate) fn control_run_with_same_seed(faults: &[InjectedFault<'_>], seed: u64) -> ControlRunSpec {
-        ControlRunSpec {
-            cluster_index: 0,
-            seed,
-            injection_delay_steps: 0,
-            targets: faults.iter().map(|(fault, _)| fault.target).collect_vec(),
-        }
+        let targets = faults.iter().map(|(fault, _)| fault.target).collect_vec();
+        ControlRunSpec { cluster_index: 0, seed, injection_delay_steps: 0, targets }
     }
 
-    /// Runs without an upgrade that aim the node faults at the nodes of one workload. Empty if the standard runs
-    /// already cover those nodes.
+    /// Extra control runs (same faults, no upgrade) whose node faults hit the nodes that host `app`. Empty if no fault
+    /// targets a node, or if a single fault is already tried on every node.
     pub(crate) fn control_runs_on_workload_nodes(
         &self,
         app: AppId,
@@ -192,18 +186,14 @@ impl ControlRuns {
                 false => fault.target,
             };
             let targets = (first..).zip(faults).map(target).collect_vec();
-            ControlRunSpec {
-                cluster_index: self.clusters.len() - 1,
-                seed: 1,
-                injection_delay_steps: u64::from(first),
-                targets,
-            }
+            let cluster_index = self.clusters.len() - 1;
+            ControlRunSpec { cluster_index, seed: 1, injection_delay_steps: u64::from(first), targets }
         };
         (0..replicas.min(MAX_CONTROL_RUN_NODES_PER_WORKLOAD)).map(trial).collect_vec()
     }
 
-    /// Simulates a control run (same faults, no upgrade) beyond the standard set. `None` if the cluster cannot become
-    /// healthy.
+    /// Simulates one more control run (same faults, no upgrade), or returns it from the cache. `None` if the cluster
+    /// cannot become healthy.
     pub(crate) fn run_additional_control_run(
         &self,
         parameters: ControlRunSpec,
@@ -233,8 +223,8 @@ impl ControlRuns {
         let moved = |at: Time| Time::from_nanos((begin.nanos() + at.nanos()).saturating_sub(first.nanos()));
         let over = faults.iter().map(|(fault, at)| moved(*at) + fault.lasting.unwrap_or_default()).max();
         let cluster = &self.clusters[parameters.cluster_index];
-        let plan = cluster.scenario_with_recovery_time(over.unwrap_or(begin));
-        let mut run = match cluster.start_simulation(&plan, parameters.seed) {
+        let scenario = cluster.scenario_with_recovery_time(over.unwrap_or(begin));
+        let mut run = match cluster.start_simulation(&scenario, parameters.seed) {
             Err(RunError::NeverHealthy(_)) => return Ok(None),
             run => run?,
         };
@@ -246,50 +236,49 @@ impl ControlRuns {
             .targets
             .iter()
             .find_map(|it| if let FaultTarget::Master(master) = it { Some(*master) } else { None });
-        for (at, change) in replay.map(|replay| replay.scripted_changes(&plan.spec, failing)).unwrap_or_default() {
+        for (at, change) in replay.map(|replay| replay.scripted_changes(&scenario.spec, failing)).unwrap_or_default() {
             run.schedule_scripted_change(moved(at), change);
         }
-        if run.reach(&plan, |_| stop.load(Ordering::Relaxed))? == Some(true) {
+        if run.reach(&scenario, |_| stop.load(Ordering::Relaxed))? == Some(true) {
             return Err(RunError::Stopped { at: run.now() });
         }
-        // A leader failover or API reconnection is temporary, so replaying one never excuses permanent harm.
+        // Harm that outlasts the run normally excuses any harm during the upgrade. Do not let it do so in a replay,
+        // because a leader failover or API reconnection is only temporary.
         let lasts = run.is_exposed() && replay.is_none();
-        let outcome = run.with_summary_statistics_only().complete(&plan, RunOptions::default())?.outcome;
+        let outcome = run.with_summary_statistics_only().complete(&scenario, RunOptions::default())?.outcome;
         let laws = outcome.reasons.into_iter().map(|reason| reason.law).collect_set();
         let cost = ControlRunHarm { exposed: to_nanos(outcome.requests.exposed_s), lasts, laws };
-        Ok(Some(ControlRunResult {
-            parameters,
-            harm: WorstHarm { cluster_harm: cost, workload_harm: outcome.impact.workloads },
-        }))
+        let harm = WorstHarm { cluster_harm: cost, workload_harm: outcome.impact.workloads };
+        Ok(Some(ControlRunResult { parameters, harm }))
     }
 }
 
 impl ClusterWithoutUpgrade {
-    fn new(plan: &Scenario, version: Version) -> ClusterWithoutUpgrade {
-        let mut plan = plan.clone();
-        let spec = Arc::make_mut(&mut plan.spec);
+    fn new(scenario: &Scenario, version: Version) -> ClusterWithoutUpgrade {
+        let mut scenario = scenario.clone();
+        let spec = Arc::make_mut(&mut scenario.spec);
         (spec.control_plane.from, spec.control_plane.to) = (version, version);
-        plan.strategy = SelectedStrategy::plain(&NONE);
-        plan.rollouts.clear();
-        plan.faults.clear();
-        // Drop the TOML table: every run would clone it, and this scenario is never written to a file.
-        plan.table.entries.clear();
-        ClusterWithoutUpgrade { scenario: plan, initial_states: Default::default() }
+        scenario.strategy = SelectedStrategy::plain(&NONE);
+        scenario.rollouts.clear();
+        scenario.faults.clear();
+        // Clear the scenario's parsed TOML, which is needed only for printing. Every control run would clone it.
+        scenario.table.entries.clear();
+        ClusterWithoutUpgrade { scenario, initial_states: Default::default() }
     }
 
-    /// The scenario with a time limit that lets the cluster recover from faults that are over at `faults_end`.
+    /// The scenario, with a time limit long enough for the cluster to recover from faults that end at `faults_end`.
     fn scenario_with_recovery_time(&self, faults_end: Time) -> Scenario {
-        let mut plan = self.scenario.clone();
-        let spec = Arc::make_mut(&mut plan.spec);
+        let mut scenario = self.scenario.clone();
+        let spec = Arc::make_mut(&mut scenario.spec);
         spec.horizon =
             faults_end.since(Time::ZERO) + settles_within(spec) + outage::dead_connection_timeout(spec) + spec.tail;
-        plan
+        scenario
     }
 
-    fn start_simulation(&self, plan: &Scenario, seed: u64) -> Result<Simulation, RunError> {
-        let new = || Simulation::new(plan, seed, false);
+    fn start_simulation(&self, scenario: &Scenario, seed: u64) -> Result<Simulation, RunError> {
+        let new = || Simulation::new(scenario, seed, false);
         match usize::try_from(seed.wrapping_sub(1)).ok().and_then(|index| self.initial_states.get(index)) {
-            Some(start) => Ok(start.get_or_init(new).as_ref().map_err(Clone::clone)?.with_time_limit_of(plan)),
+            Some(start) => Ok(start.get_or_init(new).as_ref().map_err(Clone::clone)?.with_time_limit_of(scenario)),
             None => new(),
         }
     }
@@ -319,9 +308,10 @@ mod tests {
     #[test]
     fn interrupted_control_runs_end_at_once_and_are_not_cached() {
         let crash = ["fault=[{ kind = 'pod-crash', target = 'web-0', at = '10s' }]".to_owned()];
-        let plan = scenario::parse("book.toml", shipped::find("book-ch18").unwrap().text, &crash, None).unwrap();
-        let controls = ControlRuns::new(&plan);
-        let sample = |stop| controls.standard_control_runs(&[(&plan.faults[0], Time::ZERO)], &AtomicBool::new(stop));
+        let scenario = scenario::parse("book.toml", shipped::find("book-ch18").unwrap().text, &crash, None).unwrap();
+        let controls = ControlRuns::new(&scenario);
+        let sample =
+            |stop| controls.standard_control_runs(&[(&scenario.faults[0], Time::ZERO)], &AtomicBool::new(stop));
         assert!(matches!(sample(true), Err(RunError::Stopped { at }) if at == Time::ZERO));
         assert!(sample(false).unwrap().worst.cluster_harm.exposed > 0);
     }

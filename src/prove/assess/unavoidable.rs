@@ -5,20 +5,21 @@
 //! run under test, but for no longer than a healthy control plane needs, so an API outage is not excused.
 
 use crate::base::{Collect, Span, Time};
-use crate::observe::failovers::{ControlPlaneFailover, ControlPlaneFailoverKind};
+use crate::observe::failovers::ControlPlaneFailover;
+use crate::observe::failovers::ControlPlaneFailoverKind::{ApiReconnection, LeaderFailover};
 use crate::sim::ScriptedClusterChange;
-use crate::sim::impact::RunClientImpact;
+use crate::sim::result::workloads::RunClientImpact;
 use crate::world::components::api::{ApiDisturbance, HTTP2_PING_TIMEOUT};
 use crate::world::ids::MasterId;
 use crate::world::messages::disturbance::{ControlPlaneProcess, Disturbance, Signal};
 use crate::world::spec::Spec;
 
-/// Time shifts, in seconds, for reproducing leader failovers and API reconnections in a run without an upgrade. There,
-/// heartbeats and restart back-offs are offset by up to a node lease renewal plus a node monitor period. Consecutive
-/// shifts are tried on different fault targets.
+/// The shifts, in seconds, with which leader failovers and API reconnections are replayed in runs without an upgrade.
+/// Several are needed, because heartbeats and restart back-offs in those runs are offset by up to a node lease renewal
+/// plus a node monitor period. Consecutive shifts are tried on different fault targets.
 const FAILOVER_REPLAY_OFFSETS_S: [i64; 7] = [0, 0, -3, -6, -10, -15, 3];
-/// Extra time added to a leader failover that is reproduced in a run without an upgrade. That run samples its own cache
-/// sync time, which may differ from the original. An estimate.
+/// Extra time added to a leader failover when it is replayed in a run without an upgrade. In that run, the new leader
+/// may sync its caches faster than in the original run. An estimate.
 const REPLAYED_FAILOVER_MARGIN: Span = Span::secs(2);
 /// How long a kubelet waits to retry a failed pod status update, which prolongs an API reconnection. Source: kubernetes
 /// `pkg/kubelet/status/status_manager.go`, syncPeriod.
@@ -27,11 +28,10 @@ const POD_STATUS_RETRY_PERIOD: Span = Span::secs(10);
 /// estimate.
 const FAILOVER_EFFECT_DURATION: Span = Span::secs(10);
 
-/// The leader failovers and API reconnections that can have added to the harm of a fault that was injected at
-/// `injected_at`.
+/// The leader failovers and API reconnections that can have added to the harm of a fault injected at `injected_at`.
 pub(crate) fn overlapping_failovers(impact: &RunClientImpact, injected_at: Time) -> Vec<ControlPlaneFailover> {
-    let overlaps = |handover: &&ControlPlaneFailover| {
-        handover.to + FAILOVER_EFFECT_DURATION > injected_at && handover.from < impact.at_risk_until
+    let overlaps = |failover: &&ControlPlaneFailover| {
+        failover.to + FAILOVER_EFFECT_DURATION > injected_at && failover.from < impact.at_risk_until
     };
     impact.failovers.iter().filter(overlaps).copied().collect_vec()
 }
@@ -52,37 +52,28 @@ impl<'h> FailoverReplay<'h> {
         FAILOVER_REPLAY_OFFSETS_S.into_iter().map(move |shift_s| FailoverReplay { failovers, shift_s })
     }
 
-    /// The changes that reproduce the leader failovers and API reconnections, on the clock of the run under test.
-    /// `failing_control_plane_node` is the control-plane node that a fault hits, if any.
+    /// The timed cluster changes that replay the leader failovers and API reconnections. Times refer to the run with
+    /// the upgrade. `failing_control_plane_node` is the control-plane node that a fault hits, if any.
     pub(crate) fn scripted_changes(
         self,
         spec: &Spec,
         failing_control_plane_node: Option<MasterId>,
     ) -> Vec<(Time, ScriptedClusterChange)> {
-        let mut all = self
-            .disturbances_for_failover_delays(spec)
-            .into_iter()
-            .map(|(at, delay)| (at, ScriptedClusterChange::ApplyDisturbance(delay)))
-            .collect_vec();
+        let apply = ScriptedClusterChange::ApplyDisturbance;
+        let mut all =
+            self.disturbances_for_failover_delays(spec).into_iter().map(|(at, it)| (at, apply(it))).collect_vec();
         let Some(master) = failing_control_plane_node else { return all };
-        // If a node fails while its API server shuts down, the server's clients have already missed heartbeats. To
-        // reproduce that, restart the server with all clients that earlier reconnections can have moved to it.
-        for handover in
-            self.failovers.iter().filter(|handover| handover.kind == ControlPlaneFailoverKind::ApiReconnection)
-        {
-            let (from, to) = api_stall_period(handover, spec);
-            all.push((self.apply_time_shift(from), ScriptedClusterChange::MoveClientsToApiServer(master)));
+        // If a node fails while its API server is shutting down, that server's clients have already missed heartbeats.
+        // To reproduce the worst case, move all clients to the failing node's API server and restart that server.
+        for failover in self.failovers.iter().filter(|failover| failover.kind == ApiReconnection) {
+            let (from, to) = api_stall_period(failover, spec);
+            let (from, to) = (self.apply_time_shift(from), self.apply_time_shift(to));
+            all.push((from, ScriptedClusterChange::MoveClientsToApiServer(master)));
             for (process, signal) in
                 [(ControlPlaneProcess::Etcd, Signal::Kill), (ControlPlaneProcess::ApiServer, Signal::Term)]
             {
-                all.push((
-                    self.apply_time_shift(from),
-                    ScriptedClusterChange::ApplyDisturbance(Disturbance::StopProcess { master, process, signal }),
-                ));
-                all.push((
-                    self.apply_time_shift(to),
-                    ScriptedClusterChange::ApplyDisturbance(Disturbance::StartProcess { master, process }),
-                ));
+                all.push((from, apply(Disturbance::StopProcess { master, process, signal })));
+                all.push((to, apply(Disturbance::StartProcess { master, process })));
             }
         }
         all
@@ -93,29 +84,26 @@ impl<'h> FailoverReplay<'h> {
     }
 
     fn disturbances_for_failover_delays(self, spec: &Spec) -> Vec<(Time, Disturbance)> {
-        let periods = |kind| self.failovers.iter().filter(move |handover| handover.kind == kind);
+        let periods = |kind| self.failovers.iter().filter(move |failover| failover.kind == kind);
         let mut all = Vec::new();
         let mut on_every_replica = |at: Time, disturbance: &dyn Fn(MasterId) -> Disturbance| {
             let at = self.apply_time_shift(at);
             all.extend((0..spec.control_plane.replicas).map(|master| (at, disturbance(MasterId(master)))));
         };
         let process = ControlPlaneProcess::ControllerManager;
-        for (stop, restart) in periods(ControlPlaneFailoverKind::LeaderFailover)
-            .map(|handover| controller_stop_and_restart_times(handover, spec))
-        {
+        for failover in periods(LeaderFailover) {
+            let (stop, restart) = controller_stop_and_restart_times(failover, spec);
             on_every_replica(stop, &|master| Disturbance::StopProcess { master, process, signal: Signal::Kill });
             on_every_replica(restart, &|master| Disturbance::StartProcess { master, process });
         }
-        // Which clients use the affected API server is random, so this run without an upgrade delays writes on every
-        // API server.
-        let delay = |master, wait| Disturbance::Api(ApiDisturbance::Overload { master, wait });
-        let stalls = periods(ControlPlaneFailoverKind::ApiReconnection)
-            .map(|handover| api_stall_period(handover, spec))
-            .collect_vec();
+        // Replay each API reconnection as a write delay on all API servers, because it is random which clients use the
+        // restarted one.
+
+        let stalls = periods(ApiReconnection).map(|failover| api_stall_period(failover, spec)).collect_vec();
         for at in stalls.iter().flat_map(|(from, to)| [*from, *to]) {
             let current = stalls.iter().filter(|(from, to)| (*from..*to).contains(&at));
             let wait = current.map(|(from, to)| to.since(*from)).max().unwrap_or_default();
-            on_every_replica(at, &|master| delay(master, wait));
+            on_every_replica(at, &|master| Disturbance::Api(ApiDisturbance::Overload { master, wait }));
         }
         all
     }
@@ -149,19 +137,12 @@ mod tests {
     #[test]
     fn a_control_run_reproduces_an_outage_only_for_a_healthy_failover_duration() {
         let (spec, at) = (small_spec(), |seconds| Time::ZERO + Span::secs(seconds));
-        let handover = |kind, to| ControlPlaneFailover { kind, from: at(100), to: at(to) };
+        let failover = |kind, to| ControlPlaneFailover { kind, from: at(100), to: at(to) };
         let controllers = &spec.control_plane.controllers;
         assert_eq!((controllers.lease_duration, controllers.retry_period), (Span::secs(15), Span::secs(2)));
-        assert_eq!(
-            controller_stop_and_restart_times(&handover(ControlPlaneFailoverKind::LeaderFailover, 118), &spec),
-            (at(100), at(105))
-        );
-        let (stop, restart) =
-            controller_stop_and_restart_times(&handover(ControlPlaneFailoverKind::LeaderFailover, 400), &spec);
+        assert_eq!(controller_stop_and_restart_times(&failover(LeaderFailover, 118), &spec), (at(100), at(105)));
+        let (stop, restart) = controller_stop_and_restart_times(&failover(LeaderFailover, 400), &spec);
         assert_eq!(restart.since(stop), Span::millis(8_400));
-        assert_eq!(
-            api_stall_period(&handover(ControlPlaneFailoverKind::ApiReconnection, 400), &spec),
-            (at(100), at(145))
-        );
+        assert_eq!(api_stall_period(&failover(ApiReconnection, 400), &spec), (at(100), at(145)));
     }
 }

@@ -7,15 +7,18 @@
 use std::collections::BTreeMap;
 
 use super::instants::NearbyEvents;
-use super::placement::TargetedFault;
 use crate::base::{Collect, Id, IdVec, Name};
 use crate::engine::Draws;
 use crate::fault::{FaultTarget, UpgradeUnitRef};
+use crate::prove::options::ENUMERATED_SEED;
+use crate::prove::placement::TargetedFault;
 use crate::sim::scene::{FaultTargetState, RunSnapshot, equivalence_classes};
 use crate::sim::{Simulation, StartedPhase};
 use crate::world::ids::AppId;
 use crate::world::messages::fact::StepPhase;
 use crate::world::spec::Spec;
+
+pub use crate::prove::options::{InjectionCoverage, SearchOptions, Shard};
 
 // The names of earlier releases.
 pub use self::{InjectionCoverage as Reach, SearchOptions as Manner, Shard as Part};
@@ -25,64 +28,12 @@ const FULL_RUN_INJECTION_SAMPLE_SIZE: u64 = 64;
 /// If there are at most this many fault injections, all are simulated, which takes only seconds.
 const MAX_EXHAUSTIVE_FAULT_INJECTIONS: u64 = 40_000;
 
-/// Which fault injections are simulated, and for how long.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum InjectionCoverage {
-    /// Simulate a few of each group of equivalent faults until the cluster recovers, and a random sample to the end.
-    Classes,
-    /// Run every fault injection to the end of the upgrade.
-    Every,
-}
-
-/// Options for a proof (a search over seeds and faults): coverage, early termination and sharding.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SearchOptions {
-    /// Which fault injections are simulated.
-    pub reach: InjectionCoverage,
-    /// Whether to stop after the first batch of runs in which the upgrade fails, and report that run unminimized.
-    pub fail_fast: bool,
-    /// The shard of the search to run. Runs of other shards count as passing, so the result is no verdict: it only
-    /// stores results for merging the shards.
-    pub part: Option<Shard>,
-}
-
-/// One of several equal shards of a search over seeds and faults.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Shard {
-    /// The shard's number, starting at 1.
-    pub number: u32,
-    /// The total number of shards into which the search is split.
-    pub of: u32,
-}
-
-impl Shard {
-    /// Whether a batch belongs to this shard. Decided by the hash of its name, so that all processes agree.
-    pub(in crate::prove) fn shard_contains_batch(self, batch: &str) -> bool {
-        self.shard_contains_index(Name::new(batch).0)
-    }
-
-    /// Whether a seed of a comparison belongs to this shard. Seeds are assigned round-robin to balance the load.
-    pub(in crate::prove) fn shard_contains_seed(self, seed: u64) -> bool {
-        self.shard_contains_index(seed.saturating_sub(1))
-    }
-
-    fn shard_contains_index(self, number: u64) -> bool {
-        number % u64::from(self.of.max(1)) == u64::from(self.number.saturating_sub(1))
-    }
-}
-
-impl Default for SearchOptions {
-    fn default() -> SearchOptions {
-        SearchOptions { reach: InjectionCoverage::Classes, fail_fast: false, part: None }
-    }
-}
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::prove) enum FaultInjectionRole {
-    /// The fault injection is simulated on behalf of a group of equivalent injections.
+    /// The fault injection is simulated, and its result also stands for equivalent injections that are skipped.
     Representative,
-    /// The fault injection is simulated to the end of the upgrade, to validate early stopping and the skipping of
-    /// equivalent injections.
+    /// The fault injection is part of a random sample that is simulated to the end of the upgrade. The sample checks
+    /// that stopping runs early and skipping equivalent injections hide no failure.
     CrossCheck,
     /// The fault injection is skipped, because an equivalent injection is simulated.
     Skipped,
@@ -104,11 +55,11 @@ pub(in crate::prove) struct InjectionPoint<'a> {
 struct InjectionPointClass {
     phase: Option<StepPhase>,
     node_group: Option<NodeGroupKey>,
-    /// Number of nodes in the node group that the upgrade has not touched yet.
+    /// The number of nodes in the phase's node group that the upgrade has not reached yet, capped at two.
     untouched_nodes: u32,
     position_in_phase: usize,
-    /// Whether the point is next to an etcd leader change, a lease acquisition or an endpoint change, and whether it
-    /// comes after that change.
+    /// Four flags: the injection time is next to an etcd leader change, next to a lease acquisition, next to an
+    /// endpoint change, and after (not before) that event.
     adjacent_changes: [bool; 4],
 }
 
@@ -117,7 +68,7 @@ struct InjectionPointClass {
 enum NodeGroupKey {
     ControlPlane,
     Pool(usize),
-    /// The phase concerns the cluster as a whole, or a surge node.
+    /// The upgrade phase belongs to no node group: it concerns the whole cluster, or a surge node.
     Other,
 }
 
@@ -130,10 +81,12 @@ pub(in crate::prove) struct EquivalenceClasses {
     target_state_ids: BTreeMap<FaultTargetState, u32>,
     injection_point_classes: BTreeMap<InjectionPointClass, u32>,
     kind_count: usize,
-    /// The number of fault injections seen per group of equivalent ones. Indexed by class of injection time, then by
-    /// target state, whether the target's workload has an endpoint change, and fault kind.
+    /// How many fault injections each equivalence class has had so far. The outer index is the class of the injection
+    /// time. The inner index combines the target's state, whether its workload's endpoints are changing, and the fault
+    /// kind.
     injections_per_class: Vec<Vec<u32>>,
-    /// The indices of the remaining fault injections that were sampled to run to the end, in descending order.
+    /// The sequence numbers of the fault injections that are still to come in the random cross-check sample, in
+    /// descending order.
     cross_check_indices: Vec<u64>,
     /// The number of fault injections that have been classified so far.
     seen_injections: u64,
@@ -141,12 +94,13 @@ pub(in crate::prove) struct EquivalenceClasses {
 }
 
 impl EquivalenceClasses {
-    /// Creates empty groups of equivalent fault injections, for about `expected_injections` injections in total.
+    /// Starts with no fault injection classified. `expected_injections` is the approximate total, from which the random
+    /// cross-check sample is drawn.
     pub(in crate::prove) fn new(
         injection_coverage: InjectionCoverage,
         targeted_faults: &[TargetedFault],
         spec: &Spec,
-        seed: u64,
+
         expected_injections: u64,
     ) -> EquivalenceClasses {
         let (mut kinds, mut targets) = (Vec::new(), Vec::new());
@@ -154,7 +108,7 @@ impl EquivalenceClasses {
             .iter()
             .map(|one| (index_or_push(&mut kinds, one.kind.entry.name), index_or_push(&mut targets, one.target)));
         let targeted_faults = places.collect_vec();
-        let mut draw = Draws::new(seed, 1).at(0, Name::new("a check of alike faults"), 0);
+        let mut draw = Draws::new(ENUMERATED_SEED, 1).at(0, Name::new("a check of alike faults"), 0);
         let drawn = (0..FULL_RUN_INJECTION_SAMPLE_SIZE).map(|_| draw.below(expected_injections)).collect_set();
         EquivalenceClasses {
             injection_coverage,
@@ -179,53 +133,48 @@ impl EquivalenceClasses {
         injection_points: &[InjectionPoint<'_>],
     ) -> Vec<Vec<FaultInjectionRole>> {
         if self.injection_coverage == InjectionCoverage::Every || injection_points.is_empty() {
-            return vec![
-                vec![FaultInjectionRole::Representative; self.kind_and_target_indices.len()];
-                injection_points.len()
-            ];
+            let roles = vec![FaultInjectionRole::Representative; self.kind_and_target_indices.len()];
+            return vec![roles; injection_points.len()];
         }
-        let scene = run.scene(&self.workload_classes);
+        let snapshot = run.scene(&self.workload_classes);
         let situations = &mut self.target_state_ids;
-        let standing = self.targets.iter().map(|target| intern(situations, scene.of(*target))).collect_vec();
+        let target_states = self.targets.iter().map(|target| intern(situations, snapshot.of(*target))).collect_vec();
         let mut all = Vec::new();
         for moment in injection_points {
-            let sort = intern(&mut self.injection_point_classes, classify_injection_point(moment, &scene));
-            let changing = moment.adjacent_change.iter().flat_map(|beside| scene.apps_of(&beside.pods)).collect_vec();
+            let point_class = intern(&mut self.injection_point_classes, classify_injection_point(moment, &snapshot));
+            let changing =
+                moment.adjacent_change.iter().flat_map(|beside| snapshot.apps_of(&beside.pods)).collect_vec();
             let class = |(target, situation): (&FaultTarget, &u32)| {
                 (*situation as usize * 2 + usize::from(targets_any_of(*target, &changing))) * self.kind_count
             };
-            let classes = self.targets.iter().zip(&standing).map(class).collect_vec();
+            let classes = self.targets.iter().zip(&target_states).map(class).collect_vec();
             self.injections_per_class.resize(self.injection_point_classes.len(), Vec::new());
-            let met = &mut self.injections_per_class[sort as usize];
-            met.resize(self.target_state_ids.len() * 2 * self.kind_count, 0);
-            let mut lots = Vec::with_capacity(self.kind_and_target_indices.len());
+            let counts = &mut self.injections_per_class[point_class as usize];
+            counts.resize(self.target_state_ids.len() * 2 * self.kind_count, 0);
+            let mut selections = Vec::with_capacity(self.kind_and_target_indices.len());
             for (kind, target) in &self.kind_and_target_indices {
                 let is_drawn = self.cross_check_indices.pop_if(|next| *next == self.seen_injections).is_some();
                 self.seen_injections += 1;
-                let met = &mut met[classes[*target] + kind];
-                *met += 1;
-                lots.push(match is_drawn {
+                let counts = &mut counts[classes[*target] + kind];
+                *counts += 1;
+                let runs_all = self.expected_injections <= MAX_EXHAUSTIVE_FAULT_INJECTIONS;
+                selections.push(match is_drawn {
                     true => FaultInjectionRole::CrossCheck,
-                    false
-                        if self.expected_injections <= MAX_EXHAUSTIVE_FAULT_INJECTIONS
-                            || should_simulate_nth_equivalent(*met) =>
-                    {
-                        FaultInjectionRole::Representative
-                    }
+                    false if runs_all || should_simulate_nth_equivalent(*counts) => FaultInjectionRole::Representative,
                     false => FaultInjectionRole::Skipped,
                 });
             }
-            all.push(lots);
+            all.push(selections);
         }
         all
     }
 }
 
-fn classify_injection_point(moment: &InjectionPoint<'_>, scene: &RunSnapshot<'_>) -> InjectionPointClass {
-    let group = |begun: &StartedPhase| match begun.unit {
-        Some(UpgradeUnitRef::Master(_) | UpgradeUnitRef::Masters) => (NodeGroupKey::ControlPlane, scene.ahead(None)),
+fn classify_injection_point(moment: &InjectionPoint<'_>, snapshot: &RunSnapshot<'_>) -> InjectionPointClass {
+    let group = |started: &StartedPhase| match started.unit {
+        Some(UpgradeUnitRef::Master(_) | UpgradeUnitRef::Masters) => (NodeGroupKey::ControlPlane, snapshot.ahead(None)),
         Some(UpgradeUnitRef::Machine { pool, .. } | UpgradeUnitRef::Pool(pool)) => {
-            (NodeGroupKey::Pool(pool.index()), scene.ahead(Some(pool)))
+            (NodeGroupKey::Pool(pool.index()), snapshot.ahead(Some(pool)))
         }
         Some(UpgradeUnitRef::Cluster) | None => (NodeGroupKey::Other, 0),
     };
@@ -233,7 +182,7 @@ fn classify_injection_point(moment: &InjectionPoint<'_>, scene: &RunSnapshot<'_>
     let changes = moment
         .adjacent_change
         .map_or([false; 4], |beside| [beside.leader, beside.lease, !beside.pods.is_empty(), beside.after]);
-    let phase = moment.started_phase.map(|begun| begun.phase);
+    let phase = moment.started_phase.map(|started| started.phase);
     InjectionPointClass {
         phase,
         node_group: group,
@@ -243,7 +192,6 @@ fn classify_injection_point(moment: &InjectionPoint<'_>, scene: &RunSnapshot<'_>
     }
 }
 
-/// Whether the target is one of these workloads or one of their pods.
 fn targets_any_of(target: FaultTarget, apps: &[AppId]) -> bool {
     match target {
         FaultTarget::Pod { app, .. } | FaultTarget::App(app) => apps.contains(&app),
@@ -251,8 +199,8 @@ fn targets_any_of(target: FaultTarget, apps: &[AppId]) -> bool {
     }
 }
 
-/// Whether the `member_number`-th member of an equivalence class of fault injections is simulated: the 1st, 4th, 16th
-/// and so on, because random timings still differ within a class.
+/// Whether to simulate the n-th of a series of equivalent fault injections. The 1st, 4th, 16th and so on are simulated,
+/// rather than only the first, because their random timings still differ.
 fn should_simulate_nth_equivalent(member_number: u32) -> bool {
     member_number.is_power_of_two() && member_number.trailing_zeros().is_multiple_of(2)
 }

@@ -3,42 +3,85 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::alike::{EquivalenceClasses, FaultInjectionRole, InjectionCoverage, InjectionPoint};
+use super::alike::{EquivalenceClasses, FaultInjectionRole, InjectionPoint};
 use super::fault_order::FaultKindPass;
 use super::instants::{FAULT_OFFSET_FROM_CLUSTER_CHANGE, InjectionTimes};
-use super::placement::TargetedFault;
 use crate::base::{Collect, Span, Time};
 use crate::fault::{FaultSpec, Trigger};
 use crate::observe::failovers::ControlPlaneFailoverKind;
 use crate::prove::assess::classify::HarmClassifier;
 use crate::prove::assess::cost::to_nanos;
-use crate::prove::stored::batch::{SearchFailure, catch_run_failure};
+use crate::prove::options::{ENUMERATED_SEED, InjectionCoverage};
+use crate::prove::placement::TargetedFault;
+use crate::prove::runs::batch::{RunResult, SearchFailure, catch_enumerated_run_failure, catch_run_failure, run_seed};
+use crate::prove::runs::tally::RunSummary;
 use crate::scenario::Scenario;
 use crate::sim::{
-    self, FaultFreeReference, Outcome, PauseReason, RecoveryCheckGranularity, RunOptions, Simulation, StartedPhase,
+    FaultFreeReference, FinishedRun, Outcome, PauseReason, RecoveryCheckGranularity, RunOptions, Simulation,
+    StartedPhase,
 };
 use crate::world::messages::fact::StepPhase;
 
 /// The most paused copies of the simulation that are kept in memory at once to inject faults into.
 const MAX_RUN_FORKS_PER_BATCH: usize = 48;
-/// The most fault injections that are enumerated exhaustively. Beyond that, only every n-th injection point is used,
-/// and the report says so.
+/// With [`InjectionCoverage::Every`], the most single faults that are injected. Beyond that, only every n-th injection
+/// time is used.
 pub const MAX_EXHAUSTIVE_INJECTIONS: u64 = 400_000;
-/// The most fault injections that are enumerated when equivalence classes reduce the number of runs.
+/// With [`InjectionCoverage::Classes`], the most single faults that are considered. Beyond that, only every n-th
+/// injection time is used.
 const MAX_GROUPED_FAULT_INJECTIONS: u64 = 100_000_000;
 
-pub(crate) struct SingleFaultContext<'a> {
-    /// The scenario, with the pass criteria for runs with one fault.
+/// The inputs of a search that injects faults systematically into the run with [`ENUMERATED_SEED`].
+#[derive(Clone, Copy)]
+pub(crate) struct FaultEnumeration<'a> {
+    /// The scenario, with the pass criteria for the number of faults in each run.
     pub(crate) scenario: &'a Scenario,
     pub(crate) classifier: &'a HarmClassifier,
-    pub(crate) seed: u64,
     pub(crate) targeted_faults: &'a [TargetedFault],
-    /// The full specification of each of `targeted_faults`, cached because its default settings are parsed from text.
+    pub(crate) coverage: InjectionCoverage,
+    pub(crate) stop: &'a AtomicBool,
+}
+
+impl FaultEnumeration<'_> {
+    pub(super) fn start_fault_free_run(&self) -> Result<Simulation, SearchFailure> {
+        catch_enumerated_run_failure(|| Simulation::new(self.scenario, ENUMERATED_SEED, false))
+    }
+
+    pub(super) fn new_equivalence_classes(&self, expected_injections: u64) -> EquivalenceClasses {
+        EquivalenceClasses::new(self.coverage, self.targeted_faults, &self.scenario.spec, expected_injections)
+    }
+
+    /// Simulates and classifies the run that `make_fork` returns, which has `faults`. With a fault-free `reference`,
+    /// the run may stop early once the cluster has recovered.
+    pub(super) fn simulate_fork(
+        &self,
+        make_fork: &dyn Fn() -> Simulation,
+        faults: &[(&FaultSpec, Time)],
+        reference: Option<&FaultFreeReference>,
+    ) -> RunResult {
+        let FaultEnumeration { scenario, classifier, stop, .. } = *self;
+        let keys = || faults.iter().map(|(fault, _)| fault.keys(&scenario.spec)).collect_vec();
+        let (fork, options) = (|| make_fork().with_summary_statistics_only(), RunOptions::cancellable(stop));
+        catch_run_failure(ENUMERATED_SEED, keys, || {
+            let recovered = reference.map(|reference| fork().run_until_recovered(scenario, reference, options));
+            let (run, stopped_early) = match recovered.transpose()?.flatten() {
+                Some(ended) => ended,
+                None => (fork().complete(scenario, options)?, false),
+            };
+            let summary = RunSummary::from_classified_outcome(run.outcome, faults, classifier, &scenario.spec, stop)?;
+            Ok(if stopped_early { summary.mark_stopped_early() } else { summary })
+        })
+    }
+}
+
+pub(crate) struct SingleFaultContext<'a> {
+    pub(super) inputs: FaultEnumeration<'a>,
+    /// The specification of each fault kind on each target. Cached, because building one parses default settings.
     faults: Vec<FaultSpec>,
     pub(crate) injection_points: InjectionTimes,
     /// The periods of the fault-free run in which a fault is most likely to matter, by label.
     pub(crate) notable_periods: Vec<(&'static str, Vec<(Time, Time)>)>,
-    /// Only every n-th candidate time for a fault injection is used.
+    /// The stride: faults are injected at one in this many of the possible injection times.
     pub(crate) stride: u64,
     /// The fault-free reference run, if runs may stop early once they have recovered.
     pub(crate) fault_free_health: Option<FaultFreeReference>,
@@ -46,54 +89,38 @@ pub(crate) struct SingleFaultContext<'a> {
 
 impl<'a> SingleFaultContext<'a> {
     /// Runs the scenario without faults to find the times at which to inject them.
-    pub(crate) fn from_fault_free_run(
-        plan: &'a Scenario,
-        classifier: &'a HarmClassifier,
-        seed: u64,
-        targeted_faults: &'a [TargetedFault],
-        injection_coverage: InjectionCoverage,
-        stop: &AtomicBool,
-    ) -> Result<SingleFaultContext<'a>, SearchFailure> {
-        let watch = RunOptions { stop: Some(stop), ..RunOptions::default() };
-        let ran = catch_run_failure(seed, Vec::new, || sim::run(plan, seed, RunOptions { trace: true, ..watch }))?;
-        let activities = failover_and_drain_periods(&ran.outcome);
-        let instants = ran.trace.map(|trace| InjectionTimes::of(&ran.outcome, &trace)).unwrap_or_default();
-        let all = instants.count() * targeted_faults.len() as u64;
-        let grain = if all > MAX_EXHAUSTIVE_INJECTIONS {
-            RecoveryCheckGranularity::WorkloadRedundancy
-        } else {
-            RecoveryCheckGranularity::PodsPerNode
+    pub(crate) fn from_fault_free_run(inputs: FaultEnumeration<'a>) -> Result<SingleFaultContext<'a>, SearchFailure> {
+        let FaultEnumeration { scenario, targeted_faults, stop, .. } = inputs;
+        let FinishedRun { outcome, trace } = run_seed(scenario, ENUMERATED_SEED, true, stop)?;
+        let injection_points = trace.map(|trace| InjectionTimes::of(&outcome, &trace)).unwrap_or_default();
+        let injections = injection_points.count() * targeted_faults.len() as u64;
+        let granularity = match injections > MAX_EXHAUSTIVE_INJECTIONS {
+            true => RecoveryCheckGranularity::WorkloadRedundancy,
+            false => RecoveryCheckGranularity::PodsPerNode,
         };
-        let (most, calm) = match injection_coverage {
+        let options = RunOptions::cancellable(stop);
+        let record = || FaultFreeReference::record_fault_free_run(scenario, ENUMERATED_SEED, granularity, options);
+        let (max_injections, fault_free_health) = match inputs.coverage {
             InjectionCoverage::Every => (MAX_EXHAUSTIVE_INJECTIONS, None),
-            InjectionCoverage::Classes => (
-                MAX_GROUPED_FAULT_INJECTIONS,
-                catch_run_failure(seed, Vec::new, || {
-                    FaultFreeReference::record_fault_free_run(plan, seed, grain, watch)
-                })?,
-            ),
+            InjectionCoverage::Classes => (MAX_GROUPED_FAULT_INJECTIONS, catch_enumerated_run_failure(record)?),
         };
-        let faults = targeted_faults.iter().map(|one| one.when(Trigger::At(Time::ZERO))).collect_vec();
         Ok(SingleFaultContext {
-            scenario: plan,
-            classifier,
-            seed,
-            targeted_faults,
-            faults,
-            injection_points: instants,
-            notable_periods: activities,
-            stride: all.div_ceil(most).max(1),
-            fault_free_health: calm,
+            inputs,
+            faults: targeted_faults.iter().map(|fault| fault.when(Trigger::At(Time::ZERO))).collect_vec(),
+            injection_points,
+            notable_periods: failover_and_drain_periods(&outcome),
+            stride: injections.div_ceil(max_injections).max(1),
+            fault_free_health,
         })
     }
 
     pub(crate) fn fault_spec(&self, injection: &FaultInjection) -> FaultSpec {
-        FaultSpec { trigger: injection.1, ..self.faults[injection.0].clone() }
+        FaultSpec { trigger: injection.trigger, ..self.faults[injection.fault_index].clone() }
     }
 
     /// The approximate number of fault injections that will be enumerated.
     pub(crate) fn injection_count(&self) -> u64 {
-        self.injection_points.count() / self.stride * self.targeted_faults.len() as u64
+        self.injection_points.count() / self.stride * self.inputs.targeted_faults.len() as u64
     }
 }
 
@@ -114,21 +141,26 @@ fn failover_and_drain_periods(outcome: &Outcome) -> Vec<(&'static str, Vec<(Time
     ]
 }
 
-/// One fault injection: the index of the fault and its trigger.
-pub(crate) struct FaultInjection(usize, Trigger);
+#[derive(Clone, Copy)]
+pub(crate) struct FaultInjection {
+    /// The index in [`FaultEnumeration::targeted_faults`].
+    fault_index: usize,
+    trigger: Trigger,
+}
 
 /// A copy of the fault-free run, paused just before a fault injection time, and the faults to inject there.
 pub(crate) struct PausedRunFork {
     paused_run: Simulation,
-    /// The index of the first fault injection time at which this copy of the run is paused.
+    /// Identifies this pause: the sequence number of the first fault injection point that is due at it.
     first_point_index: u64,
     pub(crate) at: Time,
-    /// The fault's position in the event scheduling order, as it would be in a run simulated from the start. Reusing
-    /// that position keeps simultaneous events in the same order in this copy of the run.
+    /// The position in the event queue's insertion order that the fault would have in a run simulated from the start.
+    /// The fault is queued with this position, so that simultaneous events keep their order.
     scheduled_event_count: u64,
-    /// The fault injections that are simulated on behalf of their groups of equivalent injections.
+    /// The fault injections to simulate here. Each also stands for the skipped injections that are equivalent to it.
     representatives: Vec<FaultInjection>,
-    /// The injections that were sampled to cross-check early stopping and the skipping of equivalent injections.
+    /// Randomly sampled fault injections to simulate to the end of the upgrade. They check that stopping runs early and
+    /// skipping equivalent injections hide no failure.
     cross_check_sample: Vec<FaultInjection>,
 }
 
@@ -144,9 +176,10 @@ impl PausedRunFork {
         self.cross_check_sample.iter().map(move |placed| (self, placed))
     }
 
-    /// Identifies the run that a fault injection produces. Upgrade phases that start together share one run.
+    /// Fault injections with equal keys produce the same run, as when one fault is due at several upgrade phases that
+    /// start together.
     pub(crate) const fn run_deduplication_key(&self, injection: &FaultInjection) -> (u64, usize) {
-        (self.first_point_index, injection.0)
+        (self.first_point_index, injection.fault_index)
     }
 
     pub(crate) fn with_fault(&self, fault: &FaultSpec) -> Simulation {
@@ -169,44 +202,39 @@ enum PendingInjectionPoint {
 pub(crate) struct RunForkGenerator<'a> {
     context: &'a SingleFaultContext<'a>,
     classes: EquivalenceClasses,
-    /// For each fault, whether it is injected in this pass over the fault-free upgrade.
+    /// For each combination of fault kind and target, whether this generator injects it. With `--fail-fast`, two
+    /// generators share the fault kinds.
     is_fault_in_pass: Vec<bool>,
     fault_free_run: Simulation,
     /// The known future fault injection times, by time and then by scheduling order.
     pending_points: BTreeMap<(Time, u64), Vec<PendingInjectionPoint>>,
-    /// The number of scheduled events at the start of the run, when faults with a fixed time are scheduled.
+    /// How many events had been queued when the run started. A fault with a fixed time is queued at that point, which
+    /// decides its order among simultaneous events.
     initial_event_count: u64,
     next_point_index: u64,
     /// The number of fault injections enumerated so far, including those skipped as equivalent.
     pub(crate) enumerated_injections: u64,
     pub(crate) skipped_injections: u64,
-    /// The number of injections chosen so far to stand for a group of equivalent ones, including any not yielded.
+    /// The number of fault injections so far that a full search would simulate, including those that `sampling_stride`
+    /// left out.
     pub(crate) representative_count: u64,
-    /// Only one in this many fault injections is yielded. The sample that validates early stopping is not thinned.
+    /// Only one in this many fault injections is yielded. The random cross-check sample is always yielded in full.
     sampling_stride: u64,
 }
 
 impl<'a> RunForkGenerator<'a> {
     pub(crate) fn new(
         context: &'a SingleFaultContext<'a>,
-        injection_coverage: InjectionCoverage,
         fault_pass: FaultKindPass,
     ) -> Result<RunForkGenerator<'a>, SearchFailure> {
-        let mut run =
-            catch_run_failure(context.seed, Vec::new, || Simulation::new(context.scenario, context.seed, false))?;
-        let classes = EquivalenceClasses::new(
-            injection_coverage,
-            context.targeted_faults,
-            &context.scenario.spec,
-            context.seed,
-            context.injection_count(),
-        );
+        let mut run = context.inputs.start_fault_free_run()?;
+        let classes = context.inputs.new_equivalence_classes(context.injection_count());
         let at_start = run.scheduled_event_count();
         let changes = context.injection_points.changes.iter().enumerate();
         let due = changes
             .map(|(place, at)| ((*at, at_start), vec![PendingInjectionPoint::LeaderOrEndpointChange(place)]))
             .collect_map();
-        let taken = context.targeted_faults.iter().map(|aimed| fault_pass.includes(aimed.kind)).collect_vec();
+        let taken = context.inputs.targeted_faults.iter().map(|aimed| fault_pass.includes(aimed.kind)).collect_vec();
         Ok(RunForkGenerator {
             context,
             classes,
@@ -222,30 +250,25 @@ impl<'a> RunForkGenerator<'a> {
         })
     }
 
-    /// Yields only one in `stride` of the injections that represent an equivalence class.
+    /// Thins out the fault injections for a quick sample: yields only one in `stride` of those that would be simulated.
     pub(crate) fn with_sampling_stride(self, stride: u64) -> RunForkGenerator<'a> {
         RunForkGenerator { sampling_stride: stride, ..self }
     }
 
-    /// Returns the next paused copies of the fault-free run, until they hold `size` faults that stand for groups of
-    /// equivalent ones, or the search is cancelled. `None` when there are no more.
-    pub(crate) fn next_batch(
-        &mut self,
-        size: usize,
-        stop: &AtomicBool,
-    ) -> Result<Option<Vec<PausedRunFork>>, SearchFailure> {
+    /// Advances the fault-free run, and returns paused copies of it that together have about `size` faults to inject.
+    /// Returns fewer if the search is cancelled, and `None` once the upgrade has ended.
+    pub(crate) fn next_batch(&mut self, size: usize) -> Result<Option<Vec<PausedRunFork>>, SearchFailure> {
+        let FaultEnumeration { scenario, stop, .. } = self.context.inputs;
         let (mut batch, mut standing) = (Vec::new(), 0);
         while batch.len() < MAX_RUN_FORKS_PER_BATCH && standing < size && !stop.load(Ordering::Relaxed) {
             let until = self.pending_points.first_key_value().map_or(Time::NEVER, |((at, _), _)| *at);
-            let fork = match catch_run_failure(self.context.seed, Vec::new, || {
-                self.fault_free_run.advance(self.context.scenario, until)
-            })? {
+            let fork = match catch_enumerated_run_failure(|| self.fault_free_run.advance(scenario, until))? {
                 PauseReason::Ended => return Ok((!batch.is_empty()).then_some(batch)),
                 PauseReason::Moment => self
                     .pending_points
                     .pop_first()
-                    .and_then(|((at, armed), due)| self.fork_current_state(at, armed, &due)),
-                PauseReason::Phases(begun) => self.on_phases_started(&begun),
+                    .and_then(|((at, armed_at), due)| self.fork_current_state(at, armed_at, &due)),
+                PauseReason::Phases(started) => self.on_phases_started(&started),
             };
             standing += fork.as_ref().map_or(0, |fork| fork.representatives.len());
             batch.extend(fork);
@@ -256,22 +279,22 @@ impl<'a> RunForkGenerator<'a> {
     /// Copies the run at the start of these upgrade phases, and schedules the later fault injection times in them.
     fn on_phases_started(&mut self, phases: &[StartedPhase]) -> Option<PausedRunFork> {
         let (scheduled, mut starts) = (self.fault_free_run.scheduled_event_count(), Vec::new());
-        for &begun in phases {
-            // Scenario files cannot name every upgrade phase. In such a phase, the fault is triggered by time and
-            // slightly delayed, so that it does not fire before the phase starts.
-            let (armed, least) = if begun.unit.is_some() {
+        for &started in phases {
+            // A fault trigger cannot name a phase without a `unit`, such as a surge node's. There, trigger the fault by
+            // time instead, and slightly late, so that it cannot fire before the phase starts.
+            let (armed_at, min_offset) = if started.unit.is_some() {
                 (scheduled, Span::ZERO)
             } else {
                 (self.initial_event_count, FAULT_OFFSET_FROM_CLUSTER_CHANGE)
             };
             for (part, offset) in
-                self.context.injection_points.offsets.get(begun.index).into_iter().flatten().enumerate()
+                self.context.injection_points.offsets.get(started.index).into_iter().flatten().enumerate()
             {
-                let due = match least.max(*offset) {
+                let due = match min_offset.max(*offset) {
                     Span::ZERO => &mut starts,
-                    later => self.pending_points.entry((begun.at + later, armed)).or_default(),
+                    later => self.pending_points.entry((started.at + later, armed_at)).or_default(),
                 };
-                due.push(PendingInjectionPoint::Phase { phase_start: begun, offset_index: part });
+                due.push(PendingInjectionPoint::Phase { phase_start: started, offset_index: part });
             }
         }
         self.fork_current_state(self.fault_free_run.now(), scheduled, &starts)
@@ -290,18 +313,22 @@ impl<'a> RunForkGenerator<'a> {
         let (triggers, moments): (Vec<_>, Vec<_>) =
             taken.map(|(_, due_points)| due_points.trigger_and_point(at, &context.injection_points)).unzip();
         let (mut standing, mut sample) = (Vec::new(), Vec::new());
-        for (trigger, lots) in triggers.into_iter().zip(self.classes.select_injections(&self.fault_free_run, &moments))
+        for (trigger, selections) in
+            triggers.into_iter().zip(self.classes.select_injections(&self.fault_free_run, &moments))
         {
-            for (aimed, lot) in lots.into_iter().enumerate().filter(|(aimed, _)| self.is_fault_in_pass[*aimed]) {
+            for (aimed, selection) in
+                selections.into_iter().enumerate().filter(|(aimed, _)| self.is_fault_in_pass[*aimed])
+            {
+                let injection = FaultInjection { fault_index: aimed, trigger };
                 self.enumerated_injections += 1;
-                match lot {
+                match selection {
                     FaultInjectionRole::Representative => {
                         self.representative_count += 1;
                         if self.representative_count.is_multiple_of(self.sampling_stride) {
-                            standing.push(FaultInjection(aimed, trigger));
+                            standing.push(injection);
                         }
                     }
-                    FaultInjectionRole::CrossCheck => sample.push(FaultInjection(aimed, trigger)),
+                    FaultInjectionRole::CrossCheck => sample.push(injection),
                     FaultInjectionRole::Skipped => self.skipped_injections += 1,
                 }
             }
@@ -319,7 +346,7 @@ impl<'a> RunForkGenerator<'a> {
 }
 
 impl PendingInjectionPoint {
-    /// The scenario trigger for this fault injection time, and the properties that decide which times are equivalent.
+    /// The trigger with which a scenario file injects a fault at `at`, and a description of that point in the upgrade.
     fn trigger_and_point<'m>(&'m self, at: Time, instants: &'m InjectionTimes) -> (Trigger, InjectionPoint<'m>) {
         match self {
             PendingInjectionPoint::LeaderOrEndpointChange(place) => (
@@ -330,45 +357,53 @@ impl PendingInjectionPoint {
                     adjacent_change: instants.beside.get(*place),
                 },
             ),
-            PendingInjectionPoint::Phase { phase_start: begun, offset_index: part } => {
-                let of = |unit| Trigger::Phase { unit, phase: begun.phase, offset: at.since(begun.at) };
+            PendingInjectionPoint::Phase { phase_start: started, offset_index: part } => {
+                let of = |unit| Trigger::Phase { unit, phase: started.phase, offset: at.since(started.at) };
                 (
-                    begun.unit.map_or(Trigger::At(at), of),
-                    InjectionPoint { started_phase: Some(begun), position_in_phase: *part, adjacent_change: None },
+                    started.unit.map_or(Trigger::At(at), of),
+                    InjectionPoint { started_phase: Some(started), position_in_phase: *part, adjacent_change: None },
                 )
             }
         }
     }
 }
 
+/// Calls `test` with the single faults of one kind in the scenario `book-ch18`.
+#[cfg(test)]
+pub(super) fn with_book_scenario(kind: &str, coverage: InjectionCoverage, test: fn(&SingleFaultContext<'_>)) {
+    let text = crate::scenario::shipped::find("book-ch18").unwrap().text;
+    let scenario = &crate::scenario::parse("book.toml", text, &[], None).unwrap();
+    let kinds = crate::prove::ask::kinds(&[kind.to_owned()]).unwrap();
+    let targeted_faults = &TargetedFault::all(&kinds, &scenario.spec);
+    let (classifier, stop) = (&HarmClassifier::new(scenario, 1), &AtomicBool::new(false));
+    let inputs = FaultEnumeration { scenario, classifier, targeted_faults, coverage, stop };
+    test(&SingleFaultContext::from_fault_free_run(inputs).unwrap());
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scenario::{self, shipped};
+    use crate::sim;
 
     #[test]
     fn a_forked_run_equals_a_full_run_with_the_same_fault() {
-        let plan = scenario::parse("book.toml", shipped::find("book-ch18").unwrap().text, &[], None).unwrap();
-        let kinds = crate::prove::ask::kinds(&["orchestrator-crash".to_owned()]).unwrap();
-        let (aimed, classifier, stop) =
-            (TargetedFault::all(&kinds, &plan.spec), HarmClassifier::new(&plan, 1), AtomicBool::new(false));
-        let context =
-            SingleFaultContext::from_fault_free_run(&plan, &classifier, 1, &aimed, InjectionCoverage::Every, &stop)
-                .unwrap();
-        let mut forks = RunForkGenerator::new(&context, InjectionCoverage::Every, FaultKindPass::All).unwrap();
-        while let Some(batch) = forks.next_batch(usize::MAX, &stop).unwrap() {
-            for (fork, placed) in batch.iter().flat_map(PausedRunFork::representative_injections) {
-                let mut own = plan.clone();
-                own.faults.push(context.fault_spec(placed));
-                let whole = sim::run(&own, 1, RunOptions::default()).unwrap().outcome;
-                let branch = fork
-                    .with_fault(&context.fault_spec(placed))
-                    .complete(&plan, RunOptions::default())
-                    .unwrap()
-                    .outcome;
-                assert_eq!(branch.digest, whole.digest, "{:?}", placed.1);
+        with_book_scenario("orchestrator-crash", InjectionCoverage::Every, |context| {
+            let scenario = context.inputs.scenario;
+            let mut forks = RunForkGenerator::new(context, FaultKindPass::All).unwrap();
+            while let Some(batch) = forks.next_batch(usize::MAX).unwrap() {
+                for (fork, placed) in batch.iter().flat_map(PausedRunFork::representative_injections) {
+                    let mut own = scenario.clone();
+                    own.faults.push(context.fault_spec(placed));
+                    let whole = sim::run(&own, 1, RunOptions::default()).unwrap().outcome;
+                    let branch = fork
+                        .with_fault(&context.fault_spec(placed))
+                        .complete(scenario, RunOptions::default())
+                        .unwrap()
+                        .outcome;
+                    assert_eq!(branch.digest, whole.digest, "{:?}", placed.trigger);
+                }
             }
-        }
-        assert!(forks.enumerated_injections > 150, "{}", forks.enumerated_injections);
+            assert!(forks.enumerated_injections > 150, "{}", forks.enumerated_injections);
+        });
     }
 }

@@ -9,8 +9,8 @@ use crate::observe::laws;
 use crate::prove::remedies::{Cause, ScenarioIndex};
 use crate::scenario::Severity;
 use crate::sim::Outcome;
-use crate::sim::evidence::ObservedWorkloadProblems;
 use crate::sim::outcome::{LIMIT, Reason, UpgradeResult};
+use crate::sim::result::workloads::ObservedWorkloadProblems;
 use crate::strategy::kubectl_drain_settings;
 use crate::world::ids::AppId;
 use crate::world::messages::fact::Fact;
@@ -42,7 +42,7 @@ pub(crate) struct Problem {
     /// The causes, main cause first. Never empty.
     pub(crate) causes: Vec<Cause>,
     pub(crate) accepted: bool,
-    /// The workload's evidence from the run. Empty for a cluster-wide problem.
+    /// What the run observed about the workload, such as lost requests and downtime. Empty for a cluster-wide problem.
     pub(crate) evidence: ObservedWorkloadProblems,
     pub(crate) cluster_violation: Option<Reason>,
     /// The runbook command that led to the problem, if the upgrade strategy is a runbook.
@@ -50,14 +50,14 @@ pub(crate) struct Problem {
 }
 
 impl Problem {
-    fn for_workload(
-        app: AppId,
-        severity: Severity,
-        causes: Vec<Cause>,
-        evidence: &ObservedWorkloadProblems,
-    ) -> Problem {
-        let (subject, evidence) = (ProblemSubject::Workload(app), evidence.clone());
+    /// A problem that is not accepted and has no evidence.
+    pub(crate) fn new(subject: ProblemSubject, severity: Severity, causes: Vec<Cause>) -> Problem {
+        let evidence = ObservedWorkloadProblems::default();
         Problem { subject, severity, causes, accepted: false, evidence, cluster_violation: None, runbook: None }
+    }
+
+    fn for_workload(app: AppId, severity: Severity, causes: Vec<Cause>, evidence: &ObservedWorkloadProblems) -> Self {
+        Problem { evidence: evidence.clone(), ..Problem::new(ProblemSubject::Workload(app), severity, causes) }
     }
 
     /// Whether the problem is only that DNS queries are delayed, which the scenario's clients tolerate.
@@ -70,7 +70,8 @@ impl Problem {
     }
 }
 
-/// The problems of a run: at least one if it is refuted, and otherwise only problems that the scenario accepts.
+/// Finds a run's problems and their causes. A failing run has at least one. A passing run has only problems that the
+/// user accepted.
 pub(crate) fn diagnose_problems(index: &ScenarioIndex<'_>, outcome: &Outcome) -> Vec<Problem> {
     let violates = |law: &str| outcome.reasons.iter().any(|reason| reason.law == law);
     let is_stopped = violates(laws::COMPLETION)
@@ -112,7 +113,7 @@ pub(crate) fn diagnose_problems(index: &ScenarioIndex<'_>, outcome: &Outcome) ->
 }
 
 fn cluster_problem(index: &ScenarioIndex<'_>, reason: &Reason) -> Problem {
-    let is_subnet_full = index.plan.layout.full_subnet_named_in(&reason.message).is_some();
+    let is_subnet_full = index.scenario.layout.full_subnet_named_in(&reason.message).is_some();
     let (severity, cause) = match reason.law.as_str() {
         laws::COMPLETION if is_subnet_full => (Severity::Blocks, Cause::SubnetFull),
         laws::COMPLETION => (Severity::Blocks, Cause::UpgradeStopped),
@@ -121,15 +122,8 @@ fn cluster_problem(index: &ScenarioIndex<'_>, reason: &Reason) -> Problem {
         VERSION_SKEW_INVARIANT => (Severity::Violation, Cause::VersionSkew),
         _ => (Severity::Violation, Cause::OtherInvariant),
     };
-    Problem {
-        subject: ProblemSubject::Cluster(reason.law.clone()),
-        severity,
-        causes: vec![cause],
-        accepted: false,
-        evidence: ObservedWorkloadProblems::default(),
-        cluster_violation: Some(reason.clone()),
-        runbook: None,
-    }
+    let subject = ProblemSubject::Cluster(reason.law.clone());
+    Problem { cluster_violation: Some(reason.clone()), ..Problem::new(subject, severity, vec![cause]) }
 }
 
 /// How a workload blocks an upgrade that has stopped, or would block it once the drains reach its nodes.
@@ -148,15 +142,15 @@ fn blocking_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId, pdbs
         return Some(cause);
     }
     let is_denied = outcome.workloads.values().any(|evidence| evidence.at_stop.webhook_denies_evictions);
-    if is_denied && index.plan.layout.operators.eviction_hooks.iter().any(|hook| hook.workloads.contains(&app)) {
+    if is_denied && index.scenario.layout.operators.eviction_hooks.iter().any(|hook| hook.workloads.contains(&app)) {
         return None;
     }
     if spec.is_daemon() || !(at_stop.awaits_drain || at_stop.is_held_by_pdb) {
         return None;
     }
-    let pods = index.plan.layout.workload_layout(app);
-    let drain =
-        kubectl_drain_settings(&index.plan.strategy.values).or_else(|| outcome.upgrade.runbook_stop.as_ref()?.drain);
+    let pods = index.scenario.layout.workload_layout(app);
+    let drain = kubectl_drain_settings(&index.scenario.strategy.values)
+        .or_else(|| outcome.upgrade.runbook_stop.as_ref()?.drain);
     let drain = drain.filter(|_| outcome.upgrade.result == UpgradeResult::Failed);
     let peers = || index.pdbs(app).iter().flat_map(|budget| &budget.apps).filter_map(|app| outcome.workloads.get(app));
     let waiting = || match () {
@@ -184,8 +178,8 @@ fn blocking_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId, pdbs
 fn permanent_pdb_block_cause(index: &ScenarioIndex<'_>, app: AppId) -> Option<Cause> {
     match *index.pdbs(app) {
         [] => None,
-        [_] if index.plan.layout.operators.deletes_pods_on_eviction(app) => None,
-        [budget] => (index.plan.spec.evictions_allowed(budget) == 0).then_some(Cause::PdbAllowsNoEviction),
+        [_] if index.scenario.layout.operators.deletes_pods_on_eviction(app) => None,
+        [budget] => (index.scenario.spec.evictions_allowed(budget) == 0).then_some(Cause::PdbAllowsNoEviction),
         [_, _, ..] => Some(Cause::PdbOverlap),
     }
 }
@@ -201,20 +195,18 @@ fn traffic_problem(
         evidence.ready_pods_if_unavailable.map(|_| Severity::Outage).or(evidence.quorum_loss.map(|_| Severity::Outage));
     let severity = severity.or(evidence.request_failure_severity())?;
     let breaks_quorum = evidence.quorum_loss.is_some() && violates(laws::APP_QUORUM);
-    let accepted = index.plan.accepts_finding(app, severity)
-        || !breaks_quorum && evidence.accepts_request_failure(index.plan, app, severity);
+    let accepted = index.scenario.accepts_finding(app, severity)
+        || !breaks_quorum && evidence.accepts_request_failure(index.scenario, app, severity);
     let counts = breaks_quorum
         || evidence.lost_requests > 0 && violates(laws::NO_LOSS)
         || evidence.time_at_risk > Span::ZERO && violates(laws::NO_EXPOSURE)
         || evidence.ready_pods_if_unavailable.is_some() && violates(laws::AVAILABILITY);
-    let mut causes = evidence
-        .ready_pods_if_unavailable
-        .map(|_| unavailability_cause(index, app, evidence))
-        .into_iter()
-        .collect_vec();
+    let mut causes =
+        Vec::from_iter(evidence.ready_pods_if_unavailable.map(|_| unavailability_cause(index, app, evidence)));
     causes.extend(operators::quorum_loss_cause(index, app, evidence));
     let mut symptoms = evidence.symptoms.iter().map(|(symptom, _)| *symptom).collect_vec();
-    // Put missing endpoints first, because the other symptoms of an outage usually cover only its first seconds.
+    // Sort a lack of endpoints or targets first, so that it gives the main cause. An outage's other symptoms usually
+    // last only for its first seconds.
     symptoms.dyn_sort_by_key(|symptom| {
         !matches!(symptom, RequestFailureSymptom::NoEndpoints | RequestFailureSymptom::NoHealthyTargets)
     });
@@ -254,9 +246,7 @@ fn cause_of_symptom(
     let fills_grace = !spec.pre_stop.is_zero() && spec.pre_stop >= spec.grace;
     match symptom {
         RequestFailureSymptom::NoEndpoints => no_endpoints_cause(index, app, evidence),
-        RequestFailureSymptom::NoHealthyTargets if evidence.downtime.is_some() => {
-            no_endpoints_cause(index, app, evidence)
-        }
+        RequestFailureSymptom::NoHealthyTargets if lacks_pods => no_endpoints_cause(index, app, evidence),
         RequestFailureSymptom::NoHealthyTargets => Cause::NoLoadBalancerTargets,
         RequestFailureSymptom::PodFailed
         | RequestFailureSymptom::DeletedPodStopped

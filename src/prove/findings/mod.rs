@@ -17,7 +17,6 @@ pub(super) use wording::describe_problem;
 use super::remedies::{Cause, ScenarioIndex};
 use crate::base::{Collect, DynSort};
 use crate::scenario::{Scenario, Severity};
-use crate::sim::evidence::ObservedWorkloadProblems;
 use crate::sim::findings::Finding;
 use crate::sim::outcome::UpgradeResult;
 use crate::sim::{self, FinishedRun, RunError, RunOptions};
@@ -33,7 +32,7 @@ pub(super) fn add_findings(
     finished: &mut FinishedRun,
     simulated: &Scenario,
     original_scenario: &Scenario,
-    watch: RunOptions<'_>,
+    run_options: RunOptions<'_>,
 ) -> Result<(), RunError> {
     let index = ScenarioIndex::new(simulated);
     let mut report =
@@ -49,10 +48,11 @@ pub(super) fn add_findings(
             break;
         }
         let unblocked = simulated.without_eviction_blockers(&blockers);
-        let again = match sim::run(&unblocked, finished.outcome.seed, RunOptions { progress: None, ..watch }) {
+        let again = match sim::run(&unblocked, finished.outcome.seed, RunOptions { progress: None, ..run_options }) {
             Ok(again) => again,
             Err(stopped @ RunError::Stopped { .. }) => return Err(stopped),
-            // If the rerun without drain blockers fails, keep the findings so far: its scenario is not the user's own.
+            // If the run without the drain blockers cannot be simulated, keep the findings so far and report no error,
+            // because the user did not write that scenario.
             Err(RunError::NeverHealthy(_) | RunError::Broken { .. }) => break,
         };
         problems = diagnose_problems(&ScenarioIndex::new(&unblocked), &again.outcome);
@@ -77,16 +77,12 @@ fn unaccepted_drain_blockers(problems: &[Problem]) -> impl Iterator<Item = AppId
     problems.iter().filter(|problem| !problem.accepted).filter_map(Problem::workload_blocking_upgrade)
 }
 
-/// The problems for accepted drain blockers. These are removed when the scenario is read, so no run shows them.
-fn accepted_drain_blockers(plan: &Scenario) -> impl Iterator<Item = Problem> {
-    plan.accepted_findings().filter(|(_, severity)| *severity == Severity::Blocks).map(|(app, severity)| Problem {
-        subject: ProblemSubject::Workload(app),
-        severity,
-        causes: vec![Cause::ManualEviction],
+/// One accepted problem for each workload that the user allows to block drains. No run shows these problems, because
+/// the workloads' eviction blockers are removed when the scenario is read.
+fn accepted_drain_blockers(scenario: &Scenario) -> impl Iterator<Item = Problem> {
+    scenario.accepted_findings().filter(|(_, severity)| *severity == Severity::Blocks).map(|(app, severity)| Problem {
         accepted: true,
-        evidence: ObservedWorkloadProblems::default(),
-        cluster_violation: None,
-        runbook: None,
+        ..Problem::new(ProblemSubject::Workload(app), severity, vec![Cause::ManualEviction])
     })
 }
 
@@ -101,13 +97,9 @@ struct FindingCollector<'a> {
 impl FindingCollector<'_> {
     fn add_problems(&mut self, problems: &[Problem], run: &FinishedRun, after_unblocking: bool) {
         for problem in problems {
-            let found = describe_problem(self.index, problem, run.trace.as_ref());
-            let location = found
-                .location
-                .clone()
-                .or_else(|| self.original_scenario.workload_source_location(problem.subject.workload()?));
+            let found = describe_problem(self.index, self.original_scenario, problem, run.trace.as_ref());
             let at_s = found.at_s.filter(|_| !after_unblocking);
-            self.findings.push(Finding { location, at_s, after_unblocking, ..found });
+            self.findings.push(Finding { at_s, after_unblocking, ..found });
             self.subjects.insert(problem.subject.clone());
         }
     }
@@ -119,21 +111,14 @@ impl FindingCollector<'_> {
         for (&app, evidence) in run.outcome.workloads.iter().filter(|(_, it)| !it.delayed_queries.total.is_zero()) {
             run.outcome.requests.exposed_s += evidence.delayed_queries.beyond_other_risks.as_secs_f64();
             let subject = ProblemSubject::Workload(app);
-            problems.extend((!self.subjects.contains(&subject)).then(|| Problem {
-                subject,
-                severity: Severity::Errors,
-                causes: vec![Cause::StaleDnsConntrack],
-                accepted: true,
-                evidence: ObservedWorkloadProblems {
-                    time_at_risk: evidence.delayed_queries.total,
-                    ..ObservedWorkloadProblems::default()
-                },
-                cluster_violation: None,
-                runbook: None,
-            }));
+            if !self.subjects.contains(&subject) {
+                let mut problem = Problem::new(subject, Severity::Errors, vec![Cause::StaleDnsConntrack]);
+                problem.evidence.time_at_risk = evidence.delayed_queries.total;
+                problems.push(Problem { accepted: true, ..problem });
+            }
         }
-        // Do not mark these workloads as reported: a rerun without the drain blockers may show a worse problem for
-        // them.
+        // Restore `subjects` afterwards, so that these DNS servers do not count as reported. A later run without the
+        // drain blockers may show a worse problem for them.
         let subjects = self.subjects.clone();
         self.add_problems(&problems, run, false);
         self.subjects = subjects;
@@ -145,7 +130,7 @@ impl FindingCollector<'_> {
             self.subjects.contains(&ProblemSubject::Workload(*app))
                 || run.outcome.workloads.get(app).is_some_and(|evidence| evidence.request_failure_severity().is_some())
         };
-        let apps = self.index.plan.spec.apps.ids().filter(|app| self.index.has_clients(*app) && !is_harmed(app));
+        let apps = self.index.scenario.spec.apps.ids().filter(|app| self.index.has_clients(*app) && !is_harmed(app));
         (run.outcome.upgrade.result == UpgradeResult::Completed).then(|| apps.collect_vec())
     }
 }

@@ -1,13 +1,13 @@
 //! Diagnoses the problems of replicated applications and of the PodDisruptionBudgets that their operators manage.
 
 use super::Problem;
-use crate::base::words::{counted, format_duration};
+use crate::base::words::{abbreviated_list, counted, format_duration};
 use crate::base::{Collect, Span};
 use crate::observe::harm::RequestFailureSymptom;
 use crate::prove::remedies::{Cause, ScenarioIndex};
 use crate::scenario::Severity;
 use crate::sim::Outcome;
-use crate::sim::evidence::ObservedWorkloadProblems;
+use crate::sim::result::workloads::ObservedWorkloadProblems;
 use crate::world::ids::AppId;
 use crate::world::spec::{
     LastVolumeCopyPolicy, LeaderSwitchover, OperatorPdbPolicy, PodsSelectedByService, ReplicatedApp, worst_case_time,
@@ -25,7 +25,7 @@ pub(in crate::prove) fn permanent_drain_block_cause(
         _ if !index.pdbs(application.app).is_empty() => Some(Cause::PdbOverlap),
         OperatorPdbPolicy::ByRole => (members == 1 || members > 1 && !hands_over).then_some(Cause::OperatorPdbLeader),
         OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Block) => {
-            (application.data_copy_count(&index.plan.spec) == 1).then_some(Cause::LastVolumeCopy)
+            (application.data_copy_count(&index.scenario.spec) == 1).then_some(Cause::LastVolumeCopy)
         }
         OperatorPdbPolicy::PerNode(
             LastVolumeCopyPolicy::Move | LastVolumeCopyPolicy::MoveAll | LastVolumeCopyPolicy::Allow,
@@ -47,8 +47,8 @@ pub(super) fn operator_block_cause(index: &ScenarioIndex<'_>, outcome: &Outcome,
             }
         }
     };
-    // A node's storage pod also waits for the pods that mount its volumes. If a PDB blocks the eviction of such a pod,
-    // blame that pod's workload instead.
+    // A node's storage pod cannot be evicted before the pods that mount its volumes. If a PDB blocks one of those pods,
+    // that pod's workload is to blame and the storage is not.
     let mut users = application.node_storage.iter().flat_map(|storage| &storage.used_by);
     let is_behind_user = users.any(|user| outcome.workloads.get(user).is_some_and(|it| it.at_stop.is_held_by_pdb));
     let permanent =
@@ -56,9 +56,10 @@ pub(super) fn operator_block_cause(index: &ScenarioIndex<'_>, outcome: &Outcome,
     permanent.or_else(|| (at_stop.is_held_by_pdb && !is_behind_user).then(waiting))
 }
 
-/// Why drains can break an application's quorum, going by its configuration alone.
+/// Why node drains can break a replicated application's quorum, judged from its configuration without simulating.
+/// `None` if they cannot.
 pub(in crate::prove) fn quorum_weakness_cause(index: &ScenarioIndex<'_>, application: &ReplicatedApp) -> Option<Cause> {
-    let spec = &index.plan.spec;
+    let spec = &index.scenario.spec;
     let tolerance = application.tolerated_member_failures(spec)?;
     let evictable = |app: AppId| index.pdbs(app).iter().map(|pdb| spec.evictions_allowed(pdb)).min();
     let is_unprotected = |app: AppId| evictable(app).unwrap_or(index.app(app).replicas) > tolerance;
@@ -71,7 +72,7 @@ pub(in crate::prove) fn quorum_weakness_cause(index: &ScenarioIndex<'_>, applica
         OperatorPdbPolicy::ByRole | OperatorPdbPolicy::PerNode(_) | OperatorPdbPolicy::UntilInSync => None,
         OperatorPdbPolicy::None if application.delays_shutdown_until_safe => None,
         OperatorPdbPolicy::None if application.workloads().any(is_unprotected) => Some(Cause::QuorumUnprotected),
-        OperatorPdbPolicy::None if index.plan.layout.operators.deletes_pods_on_eviction(application.app) => None,
+        OperatorPdbPolicy::None if index.scenario.layout.operators.deletes_pods_on_eviction(application.app) => None,
         OperatorPdbPolicy::None => application.members.iter().any(is_ready_early).then_some(Cause::ReadyBeforeInSync),
     }
 }
@@ -83,7 +84,7 @@ pub(super) fn quorum_loss_cause(
     evidence: &ObservedWorkloadProblems,
 ) -> Option<Cause> {
     let (application, (state, _)) = (index.replicated_application(app)?, evidence.quorum_loss?);
-    let has_one_copy = application.node_storage.is_some() && application.data_copy_count(&index.plan.spec) == 1;
+    let has_one_copy = application.node_storage.is_some() && application.data_copy_count(&index.scenario.spec) == 1;
     Some(match quorum_weakness_cause(index, application) {
         _ if has_one_copy => Cause::QuorumTooSmall,
         Some(cause @ (Cause::QuorumTooSmall | Cause::QuorumUnprotected)) => cause,
@@ -95,7 +96,7 @@ pub(super) fn quorum_loss_cause(
     })
 }
 
-/// Why requests to a replicated application fail in this way, if that is due to its replication.
+/// The root cause of failed requests to a replicated application, if it lies in replication, as in a leader change.
 pub(super) fn request_failure_cause(
     index: &ScenarioIndex<'_>,
     app: AppId,
@@ -134,14 +135,11 @@ pub(super) fn request_failure_cause(
 pub(super) fn operator_problem_evidence(index: &ScenarioIndex<'_>, app: AppId, problem: &Problem) -> Option<String> {
     let cause = *problem.causes.first()?;
     if cause == Cause::EvictionDenied {
-        let hooks = index.plan.layout.operators.eviction_hooks.iter();
+        let hooks = index.scenario.layout.operators.eviction_hooks.iter();
         let own =
-            hooks.filter(|hook| index.plan.spec.webhooks[hook.webhook].app == app).flat_map(|hook| &hook.workloads);
-        let names = own.map(|app| index.plan.workload_object_name(*app).qualified()).collect_vec();
-        return Some(format!(
-            "It denies evictions of {}.",
-            crate::base::words::abbreviated_list(&names, 3, "more workload")
-        ));
+            hooks.filter(|hook| index.scenario.spec.webhooks[hook.webhook].app == app).flat_map(|hook| &hook.workloads);
+        let names = own.map(|app| index.scenario.workload_object_name(*app).qualified()).collect_vec();
+        return Some(format!("It denies evictions of {}.", abbreviated_list(&names, 3, "more workload")));
     }
     let application = index.replicated_application(app)?;
     if cause == Cause::PdbOverlap && application.pdb != OperatorPdbPolicy::None {
@@ -150,18 +148,12 @@ pub(super) fn operator_problem_evidence(index: &ScenarioIndex<'_>, app: AppId, p
     let (state, _) = problem.evidence.quorum_loss.filter(|_| problem.severity == Severity::Outage)?;
     let lagging = (cause == Cause::ReadyBeforeInSync).then(|| {
         let time = format_duration(worst_case_time(&application.catch_up_time).as_secs_f64());
-        format!(
-            " {} Ready but not in sync; catching up takes up to {time}.",
-            match state.members_lagging {
-                1 => "1 pod was".to_owned(),
-                count => format!("{} were", counted(count.into(), "pod")),
-            }
-        )
+        let pods_were = match state.members_lagging {
+            1 => "1 pod was".to_owned(),
+            count => format!("{} were", counted(count.into(), "pod")),
+        };
+        format!(" {pods_were} Ready but not in sync; catching up takes up to {time}.")
     });
-    Some(format!(
-        "The quorum needs {} and had {}.{}",
-        state.members_needed,
-        state.members_up,
-        lagging.unwrap_or_default()
-    ))
+    let lagging = lagging.unwrap_or_default();
+    Some(format!("The quorum needs {} and had {}.{lagging}", state.members_needed, state.members_up))
 }

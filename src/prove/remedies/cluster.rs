@@ -8,7 +8,7 @@ use crate::world::ids::AppId;
 
 /// Spare capacity to aim for when adding nodes, as a percentage of the pods' requests. An estimate.
 const NODE_CAPACITY_HEADROOM_PERCENT: u64 = 20;
-/// The fewest control-plane nodes with which etcd survives the upgrade of one node.
+/// The fewest control-plane nodes with which etcd keeps its quorum while one node is upgraded.
 const CONTROL_PLANE_NODES_MIN: u32 = 3;
 
 /// The purpose of a change to the strategy's settings.
@@ -99,13 +99,9 @@ impl StrategyGoal {
 
 impl ScenarioIndex<'_> {
     pub(super) fn cluster_wide_remedy(&self, cause: Cause) -> Remedy {
-        let plane = &self.plan.spec.control_plane;
-        let three = (plane.replicas < CONTROL_PLANE_NODES_MIN && !plane.managed).then(|| {
-            change::CONTROL_PLANE_NODES_SETTING.change_to("cluster", CONTROL_PLANE_NODES_MIN, "3 control-plane nodes")
-        });
         let control_plane = |manual: &str| {
             Remedy::manual(manual)
-                .with_standard_changes(three.clone())
+                .with_standard_changes(self.control_plane_size_change(CONTROL_PLANE_NODES_MIN))
                 .with_standard_changes(self.strategy_changes_toward(StrategyGoal::OneControlPlaneNodeAtATime))
         };
         match cause {
@@ -127,6 +123,13 @@ impl ScenarioIndex<'_> {
         }
     }
 
+    /// Raises the control plane to this many nodes. `None` if it has that many already or is managed.
+    pub(super) fn control_plane_size_change(&self, nodes: u32) -> Option<SettingChange> {
+        let (plane, summary) = (&self.scenario.spec.control_plane, format!("{nodes} control-plane nodes"));
+        (plane.replicas < nodes && !plane.managed)
+            .then(|| change::CONTROL_PLANE_NODES_SETTING.change_to("cluster", nodes, summary))
+    }
+
     /// The suggested strategy settings for `purpose` that the strategy offers and the scenario does not have yet.
     pub(super) fn strategy_changes_toward(&self, purpose: StrategyGoal) -> Vec<SettingChange> {
         let change = |(_, key, target): &(StrategyGoal, &'static str, SuggestedValue)| {
@@ -137,21 +140,21 @@ impl ScenarioIndex<'_> {
         SUGGESTED_STRATEGY_SETTINGS.iter().filter(|(of, ..)| *of == purpose).filter_map(change).collect_vec()
     }
 
-    /// Whether the strategy has the setting `key`, and it amounts to more than one node.
+    /// Whether the upgrade strategy has a setting `key`, such as `max_surge`, whose value is more than one node.
     pub(super) fn is_strategy_value_above_one_node(&self, key: &str) -> bool {
         self.new_strategy_value_toml(key, SuggestedValue::LowerToOne).is_some()
     }
 
     /// The value to suggest for the strategy setting `key`, as TOML. `None` if it is absent or needs no change.
     fn new_strategy_value_toml(&self, key: &str, suggestion: SuggestedValue) -> Option<String> {
-        let values = &self.plan.strategy.values;
+        let values = &self.scenario.strategy.values;
         let kind = values.entry().settings.iter().find(|setting| setting.key == key)?.kind;
         let count = || match kind {
             SettingKind::IntOrPercent => Some(values.int_or_percent(key)),
             SettingKind::Count { .. } => Some(IntOrPercent::Int(u32::try_from(values.count(key)).unwrap_or(u32::MAX))),
             _ => None,
         };
-        let nodes = self.plan.spec.pools.iter().map(|pool| pool.count).max().unwrap_or_default();
+        let nodes = self.scenario.spec.pools.iter().map(|pool| pool.count).max().unwrap_or_default();
         let span = || matches!(kind, SettingKind::Duration { .. }).then(|| values.span(key));
         let minutes = |seconds: u64| format!("\"{}m\"", seconds / 60);
         match suggestion {
@@ -169,8 +172,9 @@ impl ScenarioIndex<'_> {
 
     /// Adds at least one node to the first pool that allows the workload, enough to fit all pods during a drain.
     pub(crate) fn grow_node_pool_change(&self, app: Option<AppId>) -> Option<SettingChange> {
-        let spec = &self.plan.spec;
-        let allows = |pool| app.is_none_or(|app| self.plan.layout.node_group_allows_workload(spec, app, Some(pool)));
+        let spec = &self.scenario.spec;
+        let allows =
+            |pool| app.is_none_or(|app| self.scenario.layout.node_group_allows_workload(spec, app, Some(pool)));
         let (_, pool) = spec.pools.entries().find(|(id, pool)| (pool.runs_apps || app.is_some()) && allows(*id))?;
         let shortfall = |requested: &dyn Fn(AppId) -> u32, of_node: &dyn Fn(&crate::world::spec::PoolSpec) -> u32| {
             let pods = spec.apps.entries().map(|(id, app)| u64::from(app.replicas) * u64::from(requested(id)));

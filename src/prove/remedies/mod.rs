@@ -30,7 +30,7 @@ pub(super) struct Remedy {
     pub(super) best_practices: Vec<SettingChange>,
     /// Alternative sets of scenario changes to try, in order, if the problem remains. One is kept only if it helps.
     pub(super) alternatives: Vec<Vec<SettingChange>>,
-    /// Advice for the user if no scenario change fixes the problem. Whole sentences, starting in lower case.
+    /// What the user should do if no scenario change fixes the problem. In lower case, because it follows `fix:`.
     pub(super) manual_steps: String,
 }
 
@@ -164,10 +164,9 @@ impl ScenarioIndex<'_> {
 
     /// The remedy for a workload whose pods find no node.
     fn capacity_remedy(&self, app: AppId) -> Remedy {
-        let changes =
-            self.strategy_changes_toward(StrategyGoal::Surge).into_iter().chain(self.grow_node_pool_change(Some(app)));
         Remedy::manual("add node capacity or quota, or relax the pods' scheduling constraints")
-            .with_each_as_alternative(changes)
+            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::Surge))
+            .with_alternative(self.grow_node_pool_change(Some(app)))
     }
 
     fn colocated_pods_remedy(&self, app: AppId) -> Remedy {
@@ -187,11 +186,8 @@ impl ScenarioIndex<'_> {
         Remedy::manual("drain nodes through the Eviction API, and give replacement pods time and capacity")
             .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::UseEvictionApi))
             .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::LongerDrainTimeout))
-            .with_each_as_alternative(
-                self.strategy_changes_toward(StrategyGoal::Surge)
-                    .into_iter()
-                    .chain(self.grow_node_pool_change(Some(app))),
-            )
+            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::Surge))
+            .with_alternative(self.grow_node_pool_change(Some(app)))
     }
 
     fn undrained_node_remedy(&self) -> Remedy {
@@ -204,7 +200,7 @@ impl ScenarioIndex<'_> {
 
     /// The remedy for a workload whose pods are all evicted at the same time.
     fn keep_one_pod_ready_remedy(&self, app: AppId, cause: Cause) -> Remedy {
-        // Suggest an integer minAvailable, the only kind of PDB that works for pods without a scale subresource.
+        // Only a PDB with an integer minAvailable can protect pods without a scale subresource, such as bare pods.
         if cause == Cause::NoPdb && self.app(app).keeper != PodController::Controller {
             let least = self.app(app).replicas.saturating_sub(1);
             return Remedy::manual(format!("add a PodDisruptionBudget with minAvailable: {least}"));

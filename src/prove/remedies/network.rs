@@ -2,9 +2,9 @@
 
 use super::change::{self, SettingChange};
 use super::cluster::StrategyGoal;
-use super::workload::{PRE_STOP_SLEEP_MARGIN_S, format_seconds_with_a_or_an, seconds_rounded_up};
+use super::workload::{PRE_STOP_SLEEP_MARGIN_S, seconds_rounded_up};
 use super::{Cause, Remedy, ScenarioIndex};
-use crate::base::{Collect, Span};
+use crate::base::Span;
 use crate::observe::harm::RequestFailureSymptom;
 use crate::world::ids::AppId;
 use crate::world::spec::{ExternalPolicy, L2Announcement};
@@ -12,24 +12,24 @@ use crate::world::spec::{ExternalPolicy, L2Announcement};
 /// The shortest lameduck period to suggest, in seconds. Source: kubernetes
 /// `cmd/kubeadm/app/phases/addons/dns/manifests.go`.
 const LAMEDUCK_MIN_S: u64 = 5;
-/// The readiness probe period to suggest for a DNS server. With a failure threshold of 1, it leaves 3 s of the shortest
-/// lameduck period for the endpoint update. An estimate.
+/// The readiness probe period to suggest for a DNS server. With a failure threshold of 1, a terminating pod becomes
+/// unready 3 s before a 5 s lameduck period ends. An estimate.
 const DNS_PROBE_PERIOD: Span = Span::secs(2);
 /// The longest client DNS cache interval for which a preStop sleep is suggested to outlast it. An estimate.
 const MAX_ADDRESS_CACHE_TTL_FOR_PRE_STOP: Span = Span::mins(2);
 
 impl ScenarioIndex<'_> {
     pub(crate) fn is_cluster_dns(&self, app: AppId) -> bool {
-        self.plan.layout.network.dns_apps.contains(&app)
+        self.scenario.layout.network.dns_apps.contains(&app)
     }
 
     pub(crate) fn vip_announcement(&self, app: AppId) -> Option<&L2Announcement> {
-        self.plan.layout.network.announcements.get(&app)
+        self.scenario.layout.network.announcements.get(&app)
     }
 
     /// How long a terminating pod keeps serving: its preStop hook and its lameduck period.
     pub(crate) fn shutdown_delay(&self, app: AppId) -> Span {
-        self.app(app).pre_stop + self.plan.layout.network.lameduck_duration(app)
+        self.app(app).pre_stop + self.scenario.layout.network.lameduck_duration(app)
     }
 
     pub(crate) fn has_local_traffic_policy(&self, app: AppId) -> bool {
@@ -48,7 +48,7 @@ impl ScenarioIndex<'_> {
         self.address_caches.get(&app).copied()
     }
 
-    /// The cause of a symptom, if the workload's role in cluster networking explains it.
+    /// The root cause of failed requests, if it is specific to cluster DNS or to a Service's announced virtual IP.
     pub(crate) fn network_cause(&self, app: AppId, symptom: RequestFailureSymptom) -> Option<Cause> {
         let is_early_exit =
             matches!(symptom, RequestFailureSymptom::DeletedPodStopped | RequestFailureSymptom::ConnectionsClosed);
@@ -58,12 +58,10 @@ impl ScenarioIndex<'_> {
         }
         let follows_endpoints =
             self.vip_announcement(app)?.requires_local_endpoint && self.has_local_traffic_policy(app);
+        let fails_at_node = symptom == RequestFailureSymptom::NodeOrLoadBalancer;
         [
-            (
-                symptom == RequestFailureSymptom::NodeOrLoadBalancer && self.can_podless_node_announce_vip(app),
-                Cause::L2AnnouncedWithoutPod,
-            ),
-            (symptom == RequestFailureSymptom::NodeOrLoadBalancer, Cause::L2Failover),
+            (fails_at_node && self.can_podless_node_announce_vip(app), Cause::L2AnnouncedWithoutPod),
+            (fails_at_node, Cause::L2Failover),
             (symptom == RequestFailureSymptom::NoHealthyTargets, Cause::L2EarlyFailback),
             (is_early_exit && follows_endpoints && !spec.is_daemon(), Cause::L2MovesAfterPodExit),
         ]
@@ -74,25 +72,21 @@ impl ScenarioIndex<'_> {
     /// A lameduck period of at least `seconds`, with the grace period that it needs.
     pub(super) fn lameduck_changes(&self, app: AppId, seconds: u64) -> Vec<SettingChange> {
         let seconds = seconds.max(LAMEDUCK_MIN_S);
-        if self.plan.layout.network.lameduck_duration(app) >= Span::secs(seconds) {
+        if self.scenario.layout.network.lameduck_duration(app) >= Span::secs(seconds) {
             return Vec::new();
         }
-        let timed = |setting, seconds: u64, noun| {
-            let summary = format!("{} {noun}", format_seconds_with_a_or_an(seconds));
-            self.workload_change(app, setting, format!("\"{seconds}s\""), summary)
-        };
+
         let grace = seconds_rounded_up(self.app(app).pre_stop) + seconds + LAMEDUCK_MIN_S;
-        let longer_grace = (self.app(app).grace < Span::secs(grace))
-            .then(|| timed(change::GRACE_PERIOD_SETTING, grace, "grace period"));
-        [timed(change::COREDNS_LAMEDUCK_SETTING, seconds, "lameduck period")]
-            .into_iter()
-            .chain(longer_grace)
-            .collect_vec()
+        let mut changes = vec![self.duration_change(app, change::COREDNS_LAMEDUCK_SETTING, seconds, "lameduck period")];
+        if self.app(app).grace < Span::secs(grace) {
+            changes.push(self.duration_change(app, change::GRACE_PERIOD_SETTING, grace, "grace period"));
+        }
+        changes
     }
 
     /// The remedy for a DNS pod that exits while kube-proxy still routes queries to it.
     pub(super) fn short_lameduck_remedy(&self, app: AppId) -> Remedy {
-        let doubled = seconds_rounded_up(self.plan.layout.network.lameduck_duration(app)) * 2;
+        let doubled = seconds_rounded_up(self.scenario.layout.network.lameduck_duration(app)) * 2;
         Remedy::manual("keep terminating DNS pods answering until kube-proxy stops routing to them")
             .with_standard_changes(self.missing_safeguard_changes(app))
             .with_standard_changes(self.lameduck_changes(app, LAMEDUCK_MIN_S))
@@ -105,18 +99,14 @@ impl ScenarioIndex<'_> {
             "use a readiness probe that fails within the lameduck period, such as CoreDNS's /ready, or run NodeLocal \
              DNSCache",
         );
-        let network = &self.plan.layout.network;
+        let network = &self.scenario.layout.network;
         let can_fail = network.is_unready_in_lameduck(app) || network.lameduck_duration(app).is_zero();
         let Some(probe) = self.app(app).readiness.filter(|_| can_fail) else { return remedy };
         let seconds = seconds_rounded_up(DNS_PROBE_PERIOD);
         let summary = format!("periodSeconds: {seconds} in the readiness probe");
         let period = self.workload_change(app, change::READINESS_PERIOD_SETTING, format!("\"{seconds}s\""), summary);
-        let threshold = self.workload_change(
-            app,
-            change::READINESS_FAILURE_THRESHOLD_SETTING,
-            1,
-            "failureThreshold: 1 in the readiness probe",
-        );
+        let summary = "failureThreshold: 1 in the readiness probe";
+        let threshold = self.workload_change(app, change::READINESS_FAILURE_THRESHOLD_SETTING, 1, summary);
         remedy
             .with_standard_changes((probe.period > DNS_PROBE_PERIOD).then_some(period))
             .with_standard_changes((probe.failures > 1).then_some(threshold))
@@ -135,7 +125,8 @@ impl ScenarioIndex<'_> {
             .with_standard_changes(self.missing_safeguard_changes(app))
     }
 
-    /// The remedy for a Service with externalTrafficPolicy Local whose virtual IP is announced based on pod placement.
+    /// The remedy for a Service with `externalTrafficPolicy: Local` whose virtual IP is announced by a node without a
+    /// serving pod.
     pub(super) fn vip_with_local_policy_remedy(&self, app: AppId) -> Remedy {
         Remedy::manual("set externalTrafficPolicy: Cluster, or run the pods as a DaemonSet")
             .with_standard_changes(self.cluster_traffic_policy_change(app))
@@ -146,10 +137,9 @@ impl ScenarioIndex<'_> {
     pub(super) fn early_vip_return_remedy(&self, app: AppId) -> Remedy {
         let summary = "a speaker that waits for the pod network (MetalLB 0.13.10 or later)";
         let is_early = self.vip_announcement(app).is_some_and(|announcement| !announcement.waits_for_network);
+        let waiting_speaker = self.workload_change(app, change::VIP_WAITS_FOR_NETWORK_SETTING, true, summary);
         Remedy::manual("keep a speaker running on at least one other node that has a pod network")
-            .with_standard_changes(
-                is_early.then(|| self.workload_change(app, change::VIP_WAITS_FOR_NETWORK_SETTING, true, summary)),
-            )
+            .with_standard_changes(is_early.then_some(waiting_speaker))
     }
 
     /// The remedy for the requests that are lost whenever a Service's virtual IP moves to another node.

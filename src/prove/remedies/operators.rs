@@ -1,7 +1,9 @@
-//! Remedies for replicated applications, and the restriction of all remedies to what an operator lets users change.
+//! Remedies for replicated applications, such as databases. Also limits the remedies for an operator-managed workload
+//! to the fields of its custom resource.
 
 use super::change::{self, SettingChange, TunableSetting};
 use super::cluster::StrategyGoal;
+use super::workload::seconds_rounded_up;
 use super::{Cause, Remedy, ScenarioIndex};
 use crate::base::{Collect, Span};
 use crate::world::ids::AppId;
@@ -20,25 +22,22 @@ const MIN_REPLICATED_APP_MEMBERS: u32 = 3;
 
 /// A delay that safely outlasts `time`, in seconds and rounded up to a multiple of 10.
 fn delay_secs_safely_exceeding(time: Span) -> u64 {
-    (time.as_nanos().div_ceil(Span::secs(1).as_nanos()) * SUGGESTED_DELAY_SAFETY_FACTOR)
-        .max(MIN_SUGGESTED_DELAY_S)
-        .next_multiple_of(10)
+    (seconds_rounded_up(time) * SUGGESTED_DELAY_SAFETY_FACTOR).max(MIN_SUGGESTED_DELAY_S).next_multiple_of(10)
 }
 
 impl<'p> ScenarioIndex<'p> {
-    /// The replicated application that a workload belongs to.
     pub(crate) fn replicated_application(&self, app: AppId) -> Option<&'p ReplicatedApp> {
-        self.plan.layout.operators.replicated_app_of(app)
+        self.scenario.layout.operators.replicated_app_of(app)
     }
 
     /// The custom resource that configures a workload, if an operator manages it.
     fn managing_custom_resource(&self, app: AppId) -> Option<&'p CustomResource> {
-        self.plan.layout.operators.resources.get(&app)
+        self.scenario.layout.operators.resources.get(&app)
     }
 
     /// Whether an operator limits the workload's evictions with PodDisruptionBudgets of its own.
     pub(crate) fn has_operator_pdb(&self, app: AppId) -> bool {
-        self.plan.layout.operators.pdb_of(app) != OperatorPdbPolicy::None
+        self.scenario.layout.operators.pdb_of(app) != OperatorPdbPolicy::None
     }
 
     /// Whether an operator turns one more replica into a member that can take over from the leader.
@@ -58,22 +57,18 @@ impl<'p> ScenarioIndex<'p> {
 
     /// The remedy for a cause that concerns a replicated application or its operator.
     pub(super) fn operator_remedy(&self, app: AppId, cause: Cause) -> Remedy {
-        let patience = || self.strategy_changes_toward(StrategyGoal::LongerDrainTimeout);
+        let longer_timeout = || self.strategy_changes_toward(StrategyGoal::LongerDrainTimeout);
         let Some(application) = self.replicated_application(app).filter(|_| cause != Cause::EvictionDenied) else {
             return self.denied_eviction_remedy(app);
         };
         if cause == Cause::OperatorPdbLeader {
-            let no_pdb = "no PodDisruptionBudget from the operator, at the price of an outage";
+            let summary = "no PodDisruptionBudget from the operator, at the price of an outage";
+            let no_pdb = self.workload_change(application.app, change::OPERATOR_PDB_SETTING, "\"none\"", summary);
             Remedy::manual("run a second member that can take over, or turn off the operator's PodDisruptionBudgets")
                 .with_standard_changes([self.workload_change(app, change::REPLICAS_SETTING, 2, "2 replicas")])
-                .with_alternative([self.workload_change(
-                    application.app,
-                    change::OPERATOR_PDB_SETTING,
-                    "\"none\"",
-                    no_pdb,
-                )])
+                .with_alternative([no_pdb])
         } else if cause == Cause::LastVolumeCopy {
-            self.last_volume_copy_remedy(application).with_each_as_alternative(patience())
+            self.last_volume_copy_remedy(application).with_each_as_alternative(longer_timeout())
         } else if cause == Cause::QuorumTooSmall {
             self.small_quorum_remedy(application)
         } else if cause == Cause::QuorumUnprotected {
@@ -89,57 +84,40 @@ impl<'p> ScenarioIndex<'p> {
                 .with_alternative(self.longer_client_retry_change(application))
         } else {
             Remedy::manual("give drains time to wait for the operator, and restore any member that is out of sync")
-                .with_each_as_alternative(patience())
+                .with_each_as_alternative(longer_timeout())
                 .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
         }
     }
 
     fn last_volume_copy_remedy(&self, application: &ReplicatedApp) -> Remedy {
-        let (app, copies) = (application.app, application.data_copy_count(&self.plan.spec));
-        let more = self.workload_change(
-            app,
-            change::DATA_COPIES_SETTING,
-            MIN_REPLICATED_APP_MEMBERS,
-            format!("{MIN_REPLICATED_APP_MEMBERS} copies of each volume"),
-        );
-        let moves = self.workload_change(
-            app,
-            change::LAST_VOLUME_COPY_POLICY_SETTING,
-            "\"move\"",
-            "moving only the last copy off a node",
-        );
+        let (app, copies) = (application.app, application.data_copy_count(&self.scenario.spec));
+        let summary = format!("{MIN_REPLICATED_APP_MEMBERS} copies of each volume");
+        let more = self.workload_change(app, change::DATA_COPIES_SETTING, MIN_REPLICATED_APP_MEMBERS, summary);
+        let summary = "moving only the last copy off a node";
+        let moves = self.workload_change(app, change::LAST_VOLUME_COPY_POLICY_SETTING, "\"move\"", summary);
+        let already_moves = application.pdb == OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Move);
         Remedy::manual("keep a healthy copy of each volume on a node that is not being drained")
             .with_standard_changes((copies < 2).then_some(more))
-            .with_alternative(
-                (application.pdb != OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Move)).then_some(moves),
-            )
+            .with_alternative((!already_moves).then_some(moves))
             .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
     }
 
     fn small_quorum_remedy(&self, application: &ReplicatedApp) -> Remedy {
-        let spec = &self.plan.spec;
+        let spec = &self.scenario.spec;
         let copies = (application.min_in_sync + 1).max(MIN_REPLICATED_APP_MEMBERS);
         let lacks_copies =
             application.max_out_of_sync_data_copies(spec) == Some(0) || application.node_storage.is_some();
         let more_copies = (lacks_copies && application.replication_factor.is_some_and(|old| old < copies)).then(|| {
-            self.workload_change(
-                application.app,
-                change::DATA_COPIES_SETTING,
-                copies,
-                format!("{copies} copies of the data"),
-            )
+            let summary = format!("{copies} copies of the data");
+            self.workload_change(application.app, change::DATA_COPIES_SETTING, copies, summary)
         });
-        // Suggest more replicas only if an operator manages the membership: new pods of a plain StatefulSet may not
-        // join.
-        let grow = |workloads: &[AppId], members: u32| match *workloads {
-            [app]
-                if self.managing_custom_resource(app).is_some()
-                    && self.app(app).replicas < members
-                    && !self.app(app).is_daemon() =>
-            {
-                Some(self.workload_change(app, change::REPLICAS_SETTING, members, format!("{members} replicas")))
-            }
-            _ => None,
+        // Suggest more replicas only for a workload that an operator manages. New pods of a plain StatefulSet may never
+        // join the application's quorum.
+        let grow = |workloads: &[AppId], members: u32| {
+            let [app] = *workloads else { return None };
+            let is_too_small = self.app(app).replicas < members && !self.app(app).is_daemon();
+            (is_too_small && self.managing_custom_resource(app).is_some())
+                .then(|| self.workload_change(app, change::REPLICAS_SETTING, members, format!("{members} replicas")))
         };
         Remedy::manual("run enough members and copies that one can be down, usually three")
             .with_standard_changes(more_copies)
@@ -149,14 +127,10 @@ impl<'p> ScenarioIndex<'p> {
 
     fn unprotected_quorum_remedy(&self, application: &ReplicatedApp) -> Remedy {
         let app = application.app;
-        let allows_several = self.pdbs(app).iter().all(|pdb| self.plan.spec.evictions_allowed(pdb) > 1);
+        let allows_several = self.pdbs(app).iter().all(|pdb| self.scenario.spec.evictions_allowed(pdb) > 1);
         let own = match *self.pdbs(app) {
-            [] if application.workloads().count() == 1 => {
-                Some(self.inline_pdb_change(app, None, "a PodDisruptionBudget"))
-            }
-            [own] if self.is_inline_workload_pdb(app, own) => {
-                Some(self.inline_pdb_change(app, Some(own), "maxUnavailable: 1 in the PodDisruptionBudget"))
-            }
+            [] if application.workloads().count() == 1 => Some(self.inline_pdb_change(app, None)),
+            [own] if self.is_inline_workload_pdb(app, own) => Some(self.inline_pdb_change(app, Some(own))),
             _ => None,
         };
         Remedy::manual("select all members with one PodDisruptionBudget that has maxUnavailable: 1")
@@ -170,15 +144,11 @@ impl<'p> ScenarioIndex<'p> {
         let seconds =
             delay_secs_safely_exceeding(worst_case_time(&application.catch_up_time) + worst_case_time(&spec.start_up));
         let summary = format!("a readiness delay of {seconds} s, longer than the catch-up");
-        match spec.readiness {
-            Some(_) => self.workload_change(app, change::READINESS_DELAY_SETTING, format!("\"{seconds}s\""), summary),
-            None => self.workload_change(
-                app,
-                change::READINESS_PROBE_SETTING,
-                format!("{{ initial_delay = \"{seconds}s\" }}"),
-                summary,
-            ),
-        }
+        let (setting, value) = match spec.readiness {
+            Some(_) => (change::READINESS_DELAY_SETTING, format!("\"{seconds}s\"")),
+            None => (change::READINESS_PROBE_SETTING, format!("{{ initial_delay = \"{seconds}s\" }}")),
+        };
+        self.workload_change(app, setting, value, summary)
     }
 
     fn longer_client_retry_change(&self, application: &ReplicatedApp) -> Option<SettingChange> {
@@ -194,25 +164,22 @@ impl<'p> ScenarioIndex<'p> {
 
     /// The remedy for the workload `app`, which serves a webhook that denies evictions.
     fn denied_eviction_remedy(&self, app: AppId) -> Remedy {
-        let hooks = self.plan.layout.operators.eviction_hooks.iter();
+        let hooks = self.scenario.layout.operators.eviction_hooks.iter();
         let denying = hooks.filter(|hook| hook.response != EvictionHookResponse::Allow);
         let changes = denying.filter_map(|hook| {
-            let webhook = Some(&self.plan.spec.webhooks[hook.webhook]).filter(|webhook| webhook.app == app)?;
+            let webhook = Some(&self.scenario.spec.webhooks[hook.webhook]).filter(|webhook| webhook.app == app)?;
             let field =
                 if hook.admit_setting.is_empty() { String::new() } else { format!(" ({})", hook.admit_setting) };
             let summary = format!("a webhook that admits evictions{field}");
-            Some(change::EVICTION_RESPONSE_SETTING.change_to(
-                &format!("webhook.{}", webhook.name),
-                "\"allow\"",
-                summary,
-            ))
+            let table = format!("webhook.{}", webhook.name);
+            Some(change::EVICTION_RESPONSE_SETTING.change_to(&table, "\"allow\"", summary))
         });
         Remedy::manual("make the webhook admit evictions, or use an upgrade tool that retries a denied eviction")
             .with_alternative(changes)
     }
 
-    /// Removes the changes that an operator would undo or that would clash with its PodDisruptionBudgets, and names the
-    /// field of the custom resource in the others. `app` is the workload that the remedy is for.
+    /// Adapts `remedy` if an operator manages the workload `app`. Removes the changes that the operator would undo or
+    /// that would clash with its PodDisruptionBudgets. The other changes get the name of the custom resource's field.
     pub(super) fn restrict_to_operator_fields(&self, app: AppId, remedy: Remedy) -> Remedy {
         if self.managing_custom_resource(app).is_none() && !self.has_operator_pdb(app) {
             return remedy;
@@ -242,10 +209,7 @@ impl<'p> ScenarioIndex<'p> {
         let Some(resource) = self.managing_custom_resource(changed).filter(|_| is_own) else { return Some(change) };
         let field = resource.fields.get(if is_pdb { change::PDB_SETTING.key } else { change.setting.key })?;
         let summary = format!("{} ({})", change.summary, resource.describe_field(field));
-        Some(SettingChange {
-            setting: TunableSetting { manifest_field: change::CUSTOM_RESOURCE_FIELD_PLACEHOLDER, ..change.setting },
-            summary,
-            ..change
-        })
+        let setting = TunableSetting { manifest_field: change::CUSTOM_RESOURCE_FIELD_PLACEHOLDER, ..change.setting };
+        Some(SettingChange { setting, summary, ..change })
     }
 }

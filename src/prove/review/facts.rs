@@ -1,4 +1,4 @@
-//! The lines of a facts file (`--facts`) with which the user can replace a value that the import assumed.
+//! Suggests lines for a facts file (`--facts`), in which the user states real values that the manifests do not give.
 
 use super::wording::workload_name_prefix;
 use crate::config::printed::printed_key;
@@ -8,9 +8,9 @@ use crate::sim::caveats::Assumption;
 use crate::world::ids::AppId;
 use crate::world::spec::ClientPlacement;
 
-/// Example `--facts` file lines that state the assumed value for the first affected workload. `None` if that file
-/// cannot state the topic, or the workload was not imported.
-pub(super) fn example_facts_file_lines(plan: &Scenario, assumption: &Assumption) -> Option<String> {
+/// The lines that the user can put in a `--facts` file to replace `assumption` for its first affected workload. `None`
+/// if a facts file cannot state this kind of value, or if the workload was not imported from manifests.
+pub(super) fn example_facts_file_lines(scenario: &Scenario, assumption: &Assumption) -> Option<String> {
     let topic = AssumptionTopic::ALL.into_iter().find(|topic| topic.id() == assumption.id)?;
     let comment = match topic {
         AssumptionTopic::PreStop => "how long the hook really takes",
@@ -26,16 +26,17 @@ pub(super) fn example_facts_file_lines(plan: &Scenario, assumption: &Assumption)
         | AssumptionTopic::Lameduck => return None,
     };
     let key = topic.scenario_keys().first()?;
-    // The assumed start-up time is a range that ends at 2 s, so show that upper end.
+    // The assumed start-up time is a range, but a facts file takes one duration. Show the range's upper end, 2 s.
     let value = if topic == AssumptionTopic::StartUp { "\"2s\"" } else { assumption.values.get(key)?.as_str() };
     let is_affected = |subject: &&String| assumption.affected.iter().any(|name| name == workload_name_prefix(subject));
     let subject = assumption.of.iter().find(is_affected).or(assumption.of.first())?;
-    let app = plan.spec.apps.ids().find(|app| plan.spec.apps[*app].name == workload_name_prefix(subject))?;
-    let mut header = format!("workload.{}", workload_key_in_facts_file(plan, app)?);
-    // In a facts file (the user's real values, `--facts`), only the request rate is set per calling workload.
-    if let Some(caller) = workload_hosting_clients(plan, app, subject).filter(|_| topic == AssumptionTopic::RequestRate)
+    let app = scenario.spec.apps.ids().find(|app| scenario.spec.apps[*app].name == workload_name_prefix(subject))?;
+    let mut header = format!("workload.{}", workload_key_in_facts_file(scenario, app)?);
+    // In a `--facts` file, a request rate belongs to the calling workload, and all other values to the called one.
+    if let Some(caller) =
+        workload_hosting_clients(scenario, app, subject).filter(|_| topic == AssumptionTopic::RequestRate)
     {
-        header += &format!(".callers.{}", workload_key_in_facts_file(plan, caller)?);
+        header += &format!(".callers.{}", workload_key_in_facts_file(scenario, caller)?);
     }
     if let AssumptionTopic::Replication(_) = topic {
         header += ".replication";
@@ -44,18 +45,19 @@ pub(super) fn example_facts_file_lines(plan: &Scenario, assumption: &Assumption)
 }
 
 /// The workload that sends requests to `app` for the client group `subject` (`WORKLOAD/GROUP`), if there is one.
-fn workload_hosting_clients(plan: &Scenario, app: AppId, subject: &str) -> Option<AppId> {
+fn workload_hosting_clients(scenario: &Scenario, app: AppId, subject: &str) -> Option<AppId> {
     let (_, name) = subject.split_once('/')?;
-    let group = plan.spec.groups.iter().find(|group| group.app == app && group.name == name)?;
+    let group = scenario.spec.groups.iter().find(|group| group.app == app && group.name == name)?;
     let ClientPlacement::App(caller) = group.place else { return None };
     Some(caller)
 }
 
 /// A workload's key in a `--facts` file. It has the kind only if another workload has the same namespace and name.
-fn workload_key_in_facts_file(plan: &Scenario, app: AppId) -> Option<String> {
-    let object = plan.workload_object_name(app);
+fn workload_key_in_facts_file(scenario: &Scenario, app: AppId) -> Option<String> {
+    let object = scenario.workload_object_name(app);
     object.namespace.as_ref()?;
-    let others = plan.spec.apps.ids().filter(|other| *other != app).map(|other| plan.workload_object_name(other));
+    let others =
+        scenario.spec.apps.ids().filter(|other| *other != app).map(|other| scenario.workload_object_name(other));
     let is_ambiguous = others.filter(|other| other.name == object.name).any(|it| it.namespace == object.namespace);
     Some(printed_key(&if is_ambiguous { object.to_string() } else { object.qualified() }))
 }

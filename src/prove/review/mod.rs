@@ -1,11 +1,11 @@
-//! Applies a scenario's gaps (input that the import cannot simulate) and assumed values to the final verdict.
+//! Adjusts a verdict for what imported manifests leave open: contents that cannot be simulated, and assumed values.
 //!
 //! [`sim::run`] judges a scenario exactly as written, and so do the runs inside a proof, an advice search and a
-//! comparison. Around those runs, a review does two things:
+//! comparison. Before and after those runs, this module does two things:
 //!
-//! - If a violation is caused only by assumed infrastructure, the command simulates benign infrastructure (more
-//!   capacity, or connection draining) instead, and reports that as an assumption.
-//! - If there is no violation, one run for each topic tests whether a plausible worse value would cause one.
+//! - If a violation is caused only by the assumed node capacity or load balancer, it simulates more capacity or
+//!   connection draining instead, and reports that as an assumption.
+//! - If there is no violation, it runs the scenario once for each kind of assumed value, with a plausible worse value.
 
 mod facts;
 mod variants;
@@ -24,50 +24,53 @@ use crate::sim::outcome::{Reason, Verdict};
 use crate::sim::{self, FinishedRun, Outcome, OutcomeDetailLevel, RunError, RunOptions};
 use crate::world::messages::fact::Fact;
 
-/// The kinds of assumed infrastructure value that may be to blame for a violation.
+/// The kinds of assumed value that describe the infrastructure. A failing scenario is retried with more favorable
+/// values for them.
 const INFRASTRUCTURE_TOPICS: [AssumptionTopic; 3] =
     [AssumptionTopic::LoadBalancer, AssumptionTopic::NodeSize, AssumptionTopic::NodeCount];
-/// The number of seeds that must pass with more favorable infrastructure before the assumed infrastructure is blamed
-/// for a violation. A single pass could be due to different timing.
+/// A violation is blamed on the assumed node capacity or load balancer only if this many seeds pass with more favorable
+/// values. A single pass could be due to different timing.
 const CONFIRMATION_SEEDS: u64 = 3;
 /// A pod unscheduled for longer than this is taken to fit on no node. An estimate above a scheduler failover.
 const MAX_NORMAL_POD_PENDING_TIME: Span = Span::secs(30);
 /// The progress label while more favorable infrastructure is tested in place of the assumed infrastructure.
 const FAVORABLE_INFRA_PROGRESS_LABEL: &str = "testing the assumed infrastructure";
-/// The progress label while worse values are tested in place of the values that the import assumed.
+/// The progress label while a scenario's assumed values are replaced by worse ones to test the verdict.
 const WORSE_VALUES_PROGRESS_LABEL: &str = "testing the assumptions";
 
-/// Runs one seed like [`sim::run`], and applies the scenario's unsimulated input and assumed values to the verdict.
+/// Runs one seed like [`sim::run`], and adjusts the verdict for the manifest contents that could not be simulated and
+/// for the values that were assumed.
 ///
 /// A scenario with assumed values takes extra runs, whose number does not depend on the number of workloads.
 ///
 /// # Errors
 /// As [`sim::run`].
-pub fn run(plan: &Scenario, seed: u64, watch: RunOptions<'_>) -> Result<FinishedRun, RunError> {
-    run_with_progress(plan, seed, watch, &|_, _, _| {})
+pub fn run(scenario: &Scenario, seed: u64, run_options: RunOptions<'_>) -> Result<FinishedRun, RunError> {
+    run_with_progress(scenario, seed, run_options, &|_, _, _| {})
 }
 
 /// Like [`run`]. Before each run that tests an assumption, calls `stage` with the same arguments as
-/// [`Work::progress`](super::Work::progress).
+/// [`ExecOptions::progress`](super::ExecOptions::progress).
 ///
 /// # Errors
 /// As [`sim::run`].
 pub fn run_with_progress(
-    plan: &Scenario,
+    scenario: &Scenario,
     seed: u64,
-    watch: RunOptions<'_>,
+    run_options: RunOptions<'_>,
     stage: &dyn Fn(&str, u64, u64),
 ) -> Result<FinishedRun, RunError> {
-    let mut finished = sim::run(plan, seed, watch)?;
-    let monitor = ProgressAndCancellation { watch: RunOptions { trace: false, ..watch }, report_progress: stage };
-    let review = AssumptionReview::from_run(plan, &finished, monitor)?;
-    let basis = review.scenario_to_simulate(plan);
-    if review.violation_due_to_assumption.is_some() {
-        finished = sim::run(&basis, seed, watch)?;
+    let mut finished = sim::run(scenario, seed, run_options)?;
+    let monitor =
+        ProgressAndCancellation { run_options: RunOptions { trace: false, ..run_options }, report_progress: stage };
+    let review = AssumptionReview::from_run(scenario, &finished, monitor)?;
+    let effective = review.scenario_to_simulate(scenario);
+    if review.blamed_assumption.is_some() {
+        finished = sim::run(&effective, seed, run_options)?;
     }
-    super::findings::add_findings(&mut finished, &basis, plan, watch)?;
+    super::findings::add_findings(&mut finished, &effective, scenario, run_options)?;
     let outcome = &mut finished.outcome;
-    outcome.caveats = review.caveats(&basis, outcome.verdict, monitor)?;
+    outcome.caveats = review.caveats(&effective, outcome.verdict, monitor)?;
     outcome.verdict = outcome.caveats.caveat_adjusted_verdict(outcome.verdict);
     if outcome.verdict == Verdict::Undecided {
         let reason = |(law, message): (&str, String)| Reason { law: law.to_owned(), at_s: 0.0, message, cause: vec![] };
@@ -76,19 +79,18 @@ pub fn run_with_progress(
     Ok(finished)
 }
 
-/// The scenario with plausible worse values in place of the assumed values of these topics. `None` if there is no worse
-/// value.
-pub(super) fn with_worse_assumptions(plan: &Scenario, topics: &[AssumptionTopic]) -> Option<Scenario> {
+/// A copy of the scenario in which these kinds of assumed value, such as SIGTERM handling, are replaced by plausible
+/// worse ones. `None` if there is no worse value.
+pub(super) fn with_worse_assumptions(scenario: &Scenario, topics: &[AssumptionTopic]) -> Option<Scenario> {
     topics.iter().fold(None, |so_far: Option<Scenario>, topic| {
-        let worse = variants::with_worse_assumed_values(so_far.as_ref().unwrap_or(plan), *topic);
+        let worse = variants::with_worse_assumed_values(so_far.as_ref().unwrap_or(scenario), *topic);
         worse.and_then(|variant| variant.scenario.ok()).or(so_far)
     })
 }
 
-/// The progress callback and cancellation flag of the runs that test assumed values.
 #[derive(Clone, Copy)]
 pub(super) struct ProgressAndCancellation<'a> {
-    watch: RunOptions<'a>,
+    run_options: RunOptions<'a>,
     report_progress: &'a dyn Fn(&str, u64, u64),
 }
 
@@ -97,168 +99,146 @@ impl<'a> ProgressAndCancellation<'a> {
         stop: Option<&'a AtomicBool>,
         report_progress: &'a dyn Fn(&str, u64, u64),
     ) -> ProgressAndCancellation<'a> {
-        ProgressAndCancellation { watch: RunOptions { stop, ..RunOptions::default() }, report_progress }
+        ProgressAndCancellation { run_options: RunOptions { stop, ..RunOptions::default() }, report_progress }
     }
 }
 
-/// Records whether infrastructure values that the import guessed cause a violation, and so must be replaced.
+/// Records whether a scenario fails only because of its assumed node capacity or load balancer. If so, more favorable
+/// values are simulated instead.
 pub(super) struct AssumptionReview {
     seed: u64,
-    violation_due_to_assumption: Option<ViolationDueToAssumption>,
+    blamed_assumption: Option<ViolationDueToAssumption>,
 }
 
-/// A violation that disappears when the values assumed for `topics` are replaced by more favorable ones.
+/// A violation that disappears with more favorable values for some assumptions (`topics`), such as the node count.
 struct ViolationDueToAssumption {
     topics: Vec<AssumptionTopic>,
-    favorable_run: SensitivityRun,
+    /// The run with the assumed values, and the objects that get more favorable values.
+    failing_run: SensitivityRun,
 }
 
-/// A run in which values that the import assumed are replaced, to test whether the verdict depends on them.
+/// A run in which some of the scenario's assumed values are replaced, to test whether the verdict depends on them.
 struct SensitivityRun {
-    /// The workloads, client groups or node pools whose values were changed.
+    /// The workloads, client groups or node pools whose assumed values were replaced.
     changed_objects: BTreeSet<String>,
     /// The run's outcome, or `None` if the values could not be simulated.
     outcome: Option<Outcome>,
 }
 
 impl AssumptionReview {
-    /// Creates a review of a scenario's assumed values that replaces none of the assumed infrastructure.
+    /// The result for a scenario that is simulated with its assumed node capacity and load balancer unchanged.
     pub(super) const fn keeping_assumed_values(seed: u64) -> AssumptionReview {
-        AssumptionReview { seed, violation_due_to_assumption: None }
+        AssumptionReview { seed, blamed_assumption: None }
     }
 
     /// Checks on one seed whether assumed infrastructure alone causes a violation. Simulates nothing unless the
     /// scenario assumes infrastructure.
-    pub(super) fn new(plan: &Scenario, seed: u64, stop: Option<&AtomicBool>) -> Result<AssumptionReview, RunError> {
-        let first = match plan.assumed.iter().any(|assumed| INFRASTRUCTURE_TOPICS.contains(&assumed.topic)) {
-            true => run_if_simulable(plan, seed, RunOptions { stop, ..RunOptions::default() })?,
+    pub(super) fn new(scenario: &Scenario, seed: u64, stop: Option<&AtomicBool>) -> Result<AssumptionReview, RunError> {
+        let first = match scenario.assumed.iter().any(|assumed| INFRASTRUCTURE_TOPICS.contains(&assumed.topic)) {
+            true => run_if_simulable(scenario, seed, RunOptions { stop, ..RunOptions::default() })?,
             false => None,
         };
         first.map_or(Ok(AssumptionReview::keeping_assumed_values(seed)), |first| {
-            AssumptionReview::from_run(plan, &first, ProgressAndCancellation::new(stop, &|_, _, _| {}))
+            AssumptionReview::from_run(scenario, &first, ProgressAndCancellation::new(stop, &|_, _, _| {}))
         })
     }
 
-    /// Checks whether assumed infrastructure alone caused a violation in the finished run `first_run`, starting with
-    /// its seed.
+    /// If `first_run` failed, checks whether it passes with more node capacity or connection draining than assumed.
     fn from_run(
-        plan: &Scenario,
+        scenario: &Scenario,
         first_run: &FinishedRun,
         monitor: ProgressAndCancellation<'_>,
     ) -> Result<AssumptionReview, RunError> {
-        let (seed, stop) = (first_run.outcome.seed, monitor.watch.stop);
-        let suspects = if first_run.outcome.verdict == Verdict::Refuted {
-            assumptions_suspected_in_failure(plan, first_run, stop)?
-        } else {
-            vec![]
+        let (seed, stop) = (first_run.outcome.seed, monitor.run_options.stop);
+        let suspects = match first_run.outcome.verdict {
+            Verdict::Refuted => assumptions_suspected_in_failure(scenario, first_run, stop)?,
+            Verdict::Holds | Verdict::Undecided => Vec::new(),
         };
         let together = (suspects.len() > 1).then_some(suspects.as_slice());
         for topics in suspects.chunks(1).chain(together) {
-            let Some(variants::ModifiedScenario { scenario: Ok(benign), changed_objects: changed }) =
-                variants::with_favorable_assumed_values(plan, topics)
+            let Some(variants::ModifiedScenario { scenario: Ok(favorable), changed_objects: changed }) =
+                variants::with_favorable_assumed_values(scenario, topics)
             else {
                 continue;
             };
-            if passes_confirmation_seeds(&benign, seed, monitor)? {
-                let trial = SensitivityRun { changed_objects: changed, outcome: Some(first_run.outcome.clone()) };
-                return Ok(AssumptionReview {
-                    seed,
-                    violation_due_to_assumption: Some(ViolationDueToAssumption {
-                        topics: topics.to_vec(),
-                        favorable_run: trial,
-                    }),
-                });
+            if passes_confirmation_seeds(&favorable, seed, monitor)? {
+                let failing_run = SensitivityRun { changed_objects: changed, outcome: Some(first_run.outcome.clone()) };
+                let blamed_assumption = Some(ViolationDueToAssumption { topics: topics.to_vec(), failing_run });
+                return Ok(AssumptionReview { seed, blamed_assumption });
             }
         }
         Ok(AssumptionReview::keeping_assumed_values(seed))
     }
 
-    /// Whether more favorable infrastructure is simulated in place of the assumed infrastructure.
+    /// Whether the scenario fails only because of its assumed node capacity or load balancer, which are then replaced.
     pub(super) const fn uses_favorable_infrastructure(&self) -> bool {
-        self.violation_due_to_assumption.is_some()
+        self.blamed_assumption.is_some()
     }
 
-    /// The scenario to simulate: `plan`, with more favorable infrastructure if the assumed values alone cause a
-    /// violation.
-    pub(super) fn scenario_to_simulate<'p>(&self, plan: &'p Scenario) -> Cow<'p, Scenario> {
-        let benign = self
-            .violation_due_to_assumption
-            .as_ref()
-            .and_then(|excuse| variants::with_favorable_assumed_values(plan, &excuse.topics)?.scenario.ok());
-        benign.map_or(Cow::Borrowed(plan), Cow::Owned)
+    /// Returns `scenario` unchanged, or a copy with more node capacity or connection draining if it fails only because
+    /// of the values assumed for those.
+    pub(super) fn scenario_to_simulate<'p>(&self, scenario: &'p Scenario) -> Cow<'p, Scenario> {
+        let blamed = self.blamed_assumption.as_ref();
+        let favorable =
+            blamed.and_then(|it| variants::with_favorable_assumed_values(scenario, &it.topics)?.scenario.ok());
+        favorable.map_or(Cow::Borrowed(scenario), Cow::Owned)
     }
 
-    /// Lists the unsimulated input and assumed values of `simulated_scenario`. If `simulated_verdict` is `holds`, also
-    /// tests whether worse values would change that verdict.
+    /// Lists the scenario's input that could not be simulated, and its assumed values. If `simulated_verdict` is
+    /// `holds`, also simulates a worse value for each assumption to see whether the upgrade would then fail.
     pub(super) fn caveats(
         &self,
-        simulated_scenario: &Scenario,
+        scenario: &Scenario,
         simulated_verdict: Verdict,
         monitor: ProgressAndCancellation<'_>,
     ) -> Result<Caveats, RunError> {
         let mut assumptions = Vec::new();
-        let topics = simulated_scenario.assumed.chunk_by(|one, next| one.topic == next.topic);
+        let topics = scenario.assumed.chunk_by(|one, next| one.topic == next.topic);
         let total = topics.clone().count() as u64;
         for (done, entries) in (0..).zip(topics) {
             let topic = entries[0].topic;
-            if let Some(excuse) =
-                self.violation_due_to_assumption.as_ref().filter(|excuse| excuse.topics.contains(&topic))
-            {
-                assumptions.extend(
-                    entries.iter().map(|assumed| {
-                        excuse.favorable_run.describe_tested_assumption(simulated_scenario, assumed, true)
-                    }),
-                );
+            let blamed = self.blamed_assumption.as_ref().filter(|blamed| blamed.topics.contains(&topic));
+            if let Some(ViolationDueToAssumption { failing_run, .. }) = blamed {
+                assumptions.extend(entries.iter().map(|it| failing_run.describe_tested_assumption(scenario, it, true)));
             } else if simulated_verdict == Verdict::Holds {
                 (monitor.report_progress)(WORSE_VALUES_PROGRESS_LABEL, done, total);
-                let trial = SensitivityRun::with_worse_values(simulated_scenario, topic, self.seed, monitor.watch)?;
-                assumptions.extend(
-                    entries.iter().map(|assumed| trial.describe_tested_assumption(simulated_scenario, assumed, false)),
-                );
+                let worse_run = SensitivityRun::with_worse_values(scenario, topic, self.seed, monitor.run_options)?;
+                assumptions.extend(entries.iter().map(|it| worse_run.describe_tested_assumption(scenario, it, false)));
             } else {
                 assumptions.extend(entries.iter().map(untested_assumption));
             }
         }
-        assumptions
-            .iter_mut()
-            .for_each(|assumption| assumption.fact = facts::example_facts_file_lines(simulated_scenario, assumption));
-        let served = simulated_scenario
-            .spec
-            .groups
-            .iter()
-            .flat_map(|group| [Some(group.app), group.via])
-            .flatten()
-            .collect_set();
-        let coverage = Coverage { workloads: simulated_scenario.spec.apps.iter().count(), with_clients: served.len() };
-        Ok(Caveats { gaps: simulated_scenario.gaps.clone(), assumptions, coverage, strict: simulated_scenario.strict })
+        for assumption in &mut assumptions {
+            assumption.fact = facts::example_facts_file_lines(scenario, assumption);
+        }
+        let served = scenario.spec.groups.iter().flat_map(|group| [Some(group.app), group.via]).flatten().collect_set();
+        let coverage = Coverage { workloads: scenario.spec.apps.iter().count(), with_clients: served.len() };
+        Ok(Caveats { gaps: scenario.gaps.clone(), assumptions, coverage, strict: scenario.strict })
     }
 }
 
 impl SensitivityRun {
     fn with_worse_values(
-        plan: &Scenario,
+        scenario: &Scenario,
         topic: AssumptionTopic,
         seed: u64,
-        watch: RunOptions<'_>,
+        run_options: RunOptions<'_>,
     ) -> Result<SensitivityRun, RunError> {
-        let Some(worse) = variants::with_worse_assumed_values(plan, topic) else {
+        let Some(worse) = variants::with_worse_assumed_values(scenario, topic) else {
             return Ok(SensitivityRun { changed_objects: BTreeSet::new(), outcome: None });
         };
         let finished = match &worse.scenario {
-            Ok(plan) => run_if_simulable(plan, seed, watch)?,
+            Ok(scenario) => run_if_simulable(scenario, seed, run_options)?,
             Err(_) => None,
         };
-        Ok(SensitivityRun {
-            changed_objects: worse.changed_objects,
-            outcome: finished.map(|finished| finished.outcome),
-        })
+        Ok(SensitivityRun { changed_objects: worse.changed_objects, outcome: finished.map(|run| run.outcome) })
     }
 
-    /// Reports whether this run's replacement for an assumed value changes the verdict. If a changed workload loses
-    /// requests or risks losing them, its value is blamed. Otherwise any changed value may be the cause.
+    /// Describes an assumed value, and whether replacing it in this run changed the verdict. If some of the changed
+    /// workloads lost requests or were at risk, only their values are blamed. Otherwise all changed values are.
     fn describe_tested_assumption(
         &self,
-        plan: &Scenario,
+        scenario: &Scenario,
         assumed: &AssumedValuesEntry,
         is_favorable: bool,
     ) -> Assumption {
@@ -267,7 +247,7 @@ impl SensitivityRun {
         if subjects.is_empty() {
             return harmless();
         }
-        let condition = wording::describe_tested_condition(plan, assumed, is_favorable);
+        let condition = wording::describe_tested_condition(scenario, assumed, is_favorable);
         let outcome = match &self.outcome {
             Some(outcome) if outcome.verdict == Verdict::Holds => return harmless(),
             Some(outcome) => outcome,
@@ -301,6 +281,7 @@ impl SensitivityRun {
 }
 
 fn untested_assumption(assumed: &AssumedValuesEntry) -> Assumption {
+    let subject = assumed.applies_to.first().map_or("NAME", String::as_str);
     Assumption {
         id: assumed.topic.id(),
         message: wording::describe_assumption(assumed, &Vec::from_iter(&assumed.applies_to), false),
@@ -310,17 +291,18 @@ fn untested_assumption(assumed: &AssumedValuesEntry) -> Assumption {
         consequence: None,
         affected: Vec::new(),
         fact: None,
-        option: wording::cli_option_to_set_real_value(
-            assumed.topic,
-            assumed.applies_to.first().map_or("NAME", String::as_str),
-        ),
+        option: wording::cli_option_to_set_real_value(assumed.topic, subject),
     }
 }
 
 /// Simulates a scenario that was generated to test an assumed value. Returns `None` if it cannot be simulated, so that
 /// the verdict on the user's own scenario is kept. Fails only on cancellation.
-fn run_if_simulable(plan: &Scenario, seed: u64, watch: RunOptions<'_>) -> Result<Option<FinishedRun>, RunError> {
-    match sim::run_with_detail_level(OutcomeDetailLevel::Totals, plan, seed, watch) {
+fn run_if_simulable(
+    scenario: &Scenario,
+    seed: u64,
+    run_options: RunOptions<'_>,
+) -> Result<Option<FinishedRun>, RunError> {
+    match sim::run_with_detail_level(OutcomeDetailLevel::Totals, scenario, seed, run_options) {
         Ok(finished) => Ok(Some(finished)),
         Err(stopped @ RunError::Stopped { .. }) => Err(stopped),
         Err(RunError::NeverHealthy(_) | RunError::Broken { .. }) => Ok(None),
@@ -328,13 +310,13 @@ fn run_if_simulable(plan: &Scenario, seed: u64, watch: RunOptions<'_>) -> Result
 }
 
 fn passes_confirmation_seeds(
-    plan: &Scenario,
+    scenario: &Scenario,
     first_seed: u64,
     monitor: ProgressAndCancellation<'_>,
 ) -> Result<bool, RunError> {
     for done in 0..CONFIRMATION_SEEDS {
         (monitor.report_progress)(FAVORABLE_INFRA_PROGRESS_LABEL, done, CONFIRMATION_SEEDS);
-        let finished = run_if_simulable(plan, first_seed.wrapping_add(done), monitor.watch)?;
+        let finished = run_if_simulable(scenario, first_seed.wrapping_add(done), monitor.run_options)?;
         if finished.is_none_or(|finished| finished.outcome.verdict != Verdict::Holds) {
             return Ok(false);
         }
@@ -342,19 +324,20 @@ fn passes_confirmation_seeds(
     Ok(true)
 }
 
-/// The assumed infrastructure that may have caused the violation in `run`. Nodes are suspects only if a pod lacked a
-/// node: otherwise more nodes would merely change the order of evictions, and could hide a problem of the workload.
+/// The kinds of assumed value, such as the node count, that may have caused the violation in `run`. Node capacity is
+/// included only if a pod stayed Pending. Otherwise more nodes would merely change the order of evictions, and could
+/// hide a problem of the workload.
 fn assumptions_suspected_in_failure(
-    plan: &Scenario,
+    scenario: &Scenario,
     run: &FinishedRun,
     stop: Option<&AtomicBool>,
 ) -> Result<Vec<AssumptionTopic>, RunError> {
     let mut suspects = INFRASTRUCTURE_TOPICS.to_vec();
-    suspects.retain(|topic| plan.assumed.iter().any(|assumed| assumed.topic == *topic));
+    suspects.retain(|topic| scenario.assumed.iter().any(|assumed| assumed.topic == *topic));
     if suspects.iter().any(|topic| *topic != AssumptionTopic::LoadBalancer) {
         let lacked_nodes = match &run.trace {
             Some(trace) => had_pending_pod(trace),
-            None => run_if_simulable(plan, run.outcome.seed, RunOptions { trace: true, stop, progress: None })?
+            None => run_if_simulable(scenario, run.outcome.seed, RunOptions { trace: true, stop, progress: None })?
                 .and_then(|traced| traced.trace)
                 .is_some_and(|trace| had_pending_pod(&trace)),
         };

@@ -1,4 +1,5 @@
-//! Describes a value that the import assumed, the worse value that was tested, and the result of that test.
+//! Builds the sentences about a value that was assumed for imported manifests: the value itself, the alternative that
+//! was tested, and the result.
 
 use super::variants::{alternative_strategy, can_stop_before_lb_notices};
 use crate::base::Collect;
@@ -6,6 +7,7 @@ use crate::scenario::Scenario;
 use crate::scenario::assumed::{AssumedValuesEntry, AssumptionTopic, ReplicationTopic};
 use crate::sim::Outcome;
 use crate::sim::outcome::UpgradeResult;
+use crate::world::spec::AppSpec;
 
 /// The maximum number of names, such as of workloads, that one sentence about an assumed value lists.
 const MAX_NAMES_PER_SENTENCE: usize = 3;
@@ -15,7 +17,7 @@ pub(super) fn workload_name_prefix(subject: &str) -> &str {
     subject.split_once('/').map_or(subject, |(workload, _)| workload)
 }
 
-/// Lists names after their noun, such as "workloads `a` and `b`".
+/// Formats names with their noun, such as "workloads `a` and `b`". A long list ends in "and 2 more".
 fn format_name_list(noun: &str, item_names: &[impl AsRef<str>]) -> String {
     let mut names = item_names.iter().map(|name| format!("`{}`", workload_name_prefix(name.as_ref()))).collect_vec();
     names.dedup();
@@ -35,26 +37,23 @@ fn assumed_value(assumed: &AssumedValuesEntry, index: usize) -> &str {
     assumed.values.get(index).map_or("", |(_, value)| value.trim_matches('"'))
 }
 
-/// Describes what was assumed about `subjects`. If `is_benign`, a more favorable value was simulated instead of the
-/// scenario's.
-pub(super) fn describe_assumption(assumed: &AssumedValuesEntry, subjects: &[&String], is_benign: bool) -> String {
-    let kind = if matches!(assumed.topic, AssumptionTopic::NodeCount | AssumptionTopic::NodeSize) {
-        "node pool"
-    } else {
-        "workload"
-    };
+/// Describes what was assumed about `subjects`, the affected workloads or node pools. If `is_favorable`, describes the
+/// more favorable value that was simulated instead.
+pub(super) fn describe_assumption(assumed: &AssumedValuesEntry, subjects: &[&String], is_favorable: bool) -> String {
+    let is_about_nodes = matches!(assumed.topic, AssumptionTopic::NodeCount | AssumptionTopic::NodeSize);
+    let kind = if is_about_nodes { "node pool" } else { "workload" };
     let (names, first) = (format_name_list(kind, subjects), assumed_value(assumed, 0));
     match assumed.topic {
         AssumptionTopic::Strategy => format!("The upgrade strategy is `{first}`"),
-        AssumptionTopic::NodeCount if is_benign => {
+        AssumptionTopic::NodeCount if is_favorable => {
             format!("The node count of {names} is twice the estimate of {first}")
         }
         AssumptionTopic::NodeCount => format!("The node count of {names} is {first}"),
         AssumptionTopic::NodeSize => {
-            let (twice, memory) = (if is_benign { "twice the estimated " } else { "" }, assumed_value(assumed, 1));
+            let (twice, memory) = (if is_favorable { "twice the estimated " } else { "" }, assumed_value(assumed, 1));
             format!("Each node of {names} has {twice}{first}m CPU and {memory}Mi memory")
         }
-        AssumptionTopic::LoadBalancer if is_benign => {
+        AssumptionTopic::LoadBalancer if is_favorable => {
             format!("The load balancer of {names} has connection draining enabled")
         }
         AssumptionTopic::LoadBalancer => format!("The load balancer of {names} is simulated with the `{first}` preset"),
@@ -75,16 +74,23 @@ pub(super) fn describe_assumption(assumed: &AssumedValuesEntry, subjects: &[&Str
     }
 }
 
-/// Describes the worse value that was tested in place of an assumed value, as the start of a sentence.
-pub(super) fn describe_tested_condition(scenario: &Scenario, assumed: &AssumedValuesEntry, is_benign: bool) -> String {
+/// Describes the conditions under which an assumed value was tested, as the start of a sentence, such as `With a third
+/// fewer nodes`. `is_favorable` means that a more favorable value replaced the assumed one.
+pub(super) fn describe_tested_condition(
+    scenario: &Scenario,
+    assumed: &AssumedValuesEntry,
+    is_favorable: bool,
+) -> String {
     match assumed.topic {
         AssumptionTopic::Strategy => {
             return format!("If the upgrade strategy is `{}`", alternative_strategy(assumed_value(assumed, 0)));
         }
-        AssumptionTopic::NodeCount | AssumptionTopic::NodeSize if is_benign => "With only the estimated node capacity",
+        AssumptionTopic::NodeCount | AssumptionTopic::NodeSize if is_favorable => {
+            "With only the estimated node capacity"
+        }
         AssumptionTopic::NodeCount => "With a third fewer nodes",
         AssumptionTopic::NodeSize => "With nodes that are a third smaller",
-        AssumptionTopic::LoadBalancer if is_benign => "Without connection draining",
+        AssumptionTopic::LoadBalancer if is_favorable => "Without connection draining",
         AssumptionTopic::LoadBalancer => worse_load_balancer_phrase(scenario, assumed),
         AssumptionTopic::PreStop | AssumptionTopic::Lameduck => "If terminating pods stop serving immediately",
         AssumptionTopic::Sigterm => "If pods exit immediately on SIGTERM",
@@ -103,13 +109,8 @@ pub(super) fn describe_tested_condition(scenario: &Scenario, assumed: &AssumedVa
 }
 
 fn worse_load_balancer_phrase(scenario: &Scenario, assumed: &AssumedValuesEntry) -> &'static str {
-    match scenario
-        .spec
-        .apps
-        .iter()
-        .filter(|app| can_stop_before_lb_notices(app) && assumed.applies_to.contains(&app.name))
-        .count()
-    {
+    let is_affected = |app: &&AppSpec| can_stop_before_lb_notices(app) && assumed.applies_to.contains(&app.name);
+    match scenario.spec.apps.iter().filter(is_affected).count() {
         0 => "With a Classic ELB without connection draining",
         all if all == assumed.applies_to.len() => {
             "With an NLB, which follows `externalTrafficPolicy: Local` by health checks"
@@ -129,7 +130,8 @@ pub(super) fn describe_run_failure(outcome: &Outcome, affected: &[String]) -> St
     }
 }
 
-/// The command-line option with which the user replaces the value that the import assumed for `subject`.
+/// The command-line option with which the user sets the real value in place of an assumed one. `subject` is the
+/// workload, client group or node pool that the value belongs to.
 pub(super) fn cli_option_to_set_real_value(topic: AssumptionTopic, subject: &str) -> String {
     let clients = || subject.replacen('/', ".traffic.", 1);
     match topic {

@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::Collect;
 use crate::prove::assess::risk::StoredRisk;
+use crate::prove::options::SearchOptions;
+use crate::prove::report::Scope;
 use crate::prove::{Proof, ProveOptions};
 use crate::sim::outcome::Verdict;
 
@@ -27,7 +29,7 @@ pub struct AcceptedResult {
     /// The proof's options (faults, kinds, invariants, seeds) and the model version. Results with different options are
     /// not compared.
     pub asked: String,
-    /// Whether the accepted search result found the upgrade plan unsafe (verdict `refuted`).
+    /// Whether the proof that was accepted as the baseline found the upgrade plan unsafe (verdict `refuted`).
     pub refuted: bool,
     /// Number of failing runs, by number of injected faults.
     pub refuting: BTreeMap<u32, u64>,
@@ -37,13 +39,14 @@ pub struct AcceptedResult {
     pub exposed_s: f64,
     /// The lowest etcd failure tolerance in any run. `None` if etcd is not observable.
     pub margin: Option<i64>,
-    /// Whether the accepted search ran out of time. If so, its incomplete figures are not compared with later results.
+    /// Whether the proof that was accepted as the baseline stopped early, for example at its time limit. If so, only
+    /// its verdict is compared with later proofs.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unfinished: bool,
 }
 
-/// The keys that a baseline file has beside those of [`Baseline`], each by plan. Parse this type and `Baseline` from
-/// the same text. Entries from earlier releases lack these keys.
+/// The accepted harm from faults in a baseline file, by scenario and strategy. It is stored next to the keys of
+/// [`Baseline`], so parse both types from the same text. Files from earlier releases lack these keys.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
@@ -56,12 +59,12 @@ pub struct AcceptedRisks {
 
 impl AcceptedRisks {
     fn regressions(&self, proof: &Proof) -> Vec<String> {
-        let (plan, risks) = (baseline_key(proof), &proof.risks);
+        let (scenario_key, risks) = (baseline_key(proof), &proof.risks);
         let lists =
             [("flaw", &self.flaws, &risks.flaws), ("residual risk", &self.residual_risks, &risks.residual_risks)];
         let mut lines = Vec::new();
         for (what, accepted, found) in lists {
-            let Some(accepted) = accepted.get(&plan) else { continue };
+            let Some(accepted) = accepted.get(&scenario_key) else { continue };
             let new = found.iter().filter(|risk| accepted.iter().all(|known| known.id != risk.id));
             lines.extend(new.map(|risk| format!("new {what}: {}", risk.title)));
         }
@@ -115,27 +118,20 @@ impl Default for Baseline {
     }
 }
 
-/// The key under which a proof's accepted result is stored for regression checks: scenario name and strategy.
+/// The key of a proof's entry in a baseline file: the scenario's name and the strategy, such as `book-ch18 kops-1.15`.
 pub fn baseline_key(proof: &Proof) -> String {
     format!("{} {}", proof.scenario.name, proof.strategy)
 }
 
 /// Formats the options of a proof (a search over seeds and faults) on one line, as stored with accepted results.
-pub fn format_options(ask: &ProveOptions) -> String {
-    let kinds = ask.kinds.iter().map(|kind| kind.entry.name).collect_vec();
-    format_search_options(ask.faults, &kinds, ask.laws.as_deref(), ask.seeds, ask.bound, ask.confidence)
+pub fn format_options(options: &ProveOptions) -> String {
+    format_scope(&Scope::new(options, SearchOptions::default()))
 }
 
-fn format_search_options(
-    faults: u32,
-    kinds: &[&str],
-    invariants: Option<&[&str]>,
-    seeds: u64,
-    bound: f64,
-    confidence: f64,
-) -> String {
-    let invariants = invariants.map_or_else(|| "of the objective".to_owned(), |invariants| invariants.join(","));
-    let kinds = kinds.join(",");
+fn format_scope(scope: &Scope) -> String {
+    let Scope { faults, seeds, bound, confidence, .. } = scope;
+    let invariants = scope.laws.as_ref().map_or_else(|| "of the objective".to_owned(), |names| names.join(","));
+    let kinds = scope.kinds.join(",");
     format!("faults {faults}, kinds {kinds}, laws {invariants}, seeds {seeds}, bound {bound}, confidence {confidence}")
 }
 
@@ -147,23 +143,15 @@ fn split_proof_options(formatted_options: &str) -> Vec<(&str, &str)> {
 impl AcceptedResult {
     /// Summarizes a proof as an accepted result, against which later proofs are checked for regressions.
     pub fn of(proof: &Proof) -> AcceptedResult {
-        let scope = &proof.scope;
         let tallies = || proof.stages.iter().map(|stage| &stage.tally);
         let mut refuting = BTreeMap::new();
         for stage in &proof.stages {
             *refuting.entry(stage.faults).or_default() += stage.tally.refuted;
         }
-        let question = format_search_options(
-            scope.faults,
-            &scope.kinds,
-            scope.laws.as_deref(),
-            scope.seeds,
-            scope.bound,
-            scope.confidence,
-        );
+
         let millis = tallies().map(|tally| tally.exposed_max.div_ceil(1_000_000)).max().unwrap_or(0);
         AcceptedResult {
-            asked: format!("{question}{MODEL_VERSION_SEPARATOR}{}", proof.model_version),
+            asked: format!("{}{MODEL_VERSION_SEPARATOR}{}", format_scope(&proof.scope), proof.model_version),
             refuted: proof.verdict == Verdict::Refuted,
             refuting,
             lost: tallies().map(|tally| tally.lost_max).max().unwrap_or(0),
@@ -178,7 +166,8 @@ impl AcceptedResult {
         self.asked.split_once(MODEL_VERSION_SEPARATOR).map_or(&self.asked, |(question, _)| question)
     }
 
-    /// Describes each proof option in which `question` (formatted options) differs from this accepted result.
+    /// Lists the proof options that differ between this baseline entry and `question`, one line each. `question` is the
+    /// output of [`format_options`].
     pub fn apart(&self, question: &str) -> Vec<String> {
         let (before, now) = (split_proof_options(self.question()), split_proof_options(question));
         let differ = before.iter().zip(&now).filter(|(before, now)| before != now);

@@ -1,5 +1,4 @@
-//! Proof certificates: the scenario, the options and the result of each batch of runs, so that others can verify a
-//! proof.
+//! Proof certificates: the scenario, options and results of all batches of runs, with which others can verify a proof.
 //!
 //! A verifier repeats some or all of the batches. The certificate is invalid if a batch gives a different result, or if
 //! the verdict does not follow from the batches.
@@ -8,16 +7,17 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::batch::{ExecOptions, Journal, SearchFailure};
-use super::tally::RunTotals;
 use crate::base::Collect;
 use crate::prove::ask::{self, ProveOptions};
 use crate::prove::assess::risk::StoredRisk;
 use crate::prove::assess::violations::Violations;
-use crate::prove::explore::alike::{InjectionCoverage, SearchOptions};
 use crate::prove::explore::screening::{FaultSampleScreening, SEARCH_VERSION_WITH_FAULT_SAMPLE};
-use crate::prove::explore::search::{self, FaultAnalysisDepth, SearchVersion};
-use crate::prove::report::Proof;
+use crate::prove::options::{InjectionCoverage, SearchOptions};
+use crate::prove::proof::search::{self, SearchVersion};
+use crate::prove::proof::stages::{FaultAnalysisDepth, SearchMode};
+use crate::prove::report::{Proof, sampler_fingerprint};
+use crate::prove::runs::batch::{ExecOptions, Journal, SearchFailure};
+use crate::prove::runs::tally::RunTotals;
 use crate::scenario::{self, Extensions, Scenario};
 use crate::sim::MODEL_VERSION;
 use crate::sim::outcome::Verdict;
@@ -39,7 +39,8 @@ pub struct Certificate {
     pub hash: String,
     /// Version of the simulation model.
     pub model_version: String,
-    /// Fingerprint of the random number samplers that produced the runs.
+    /// A hash of sample outputs of the simulator's random number generators. Only a build with the same hash can repeat
+    /// the runs.
     pub samplers: String,
     /// The options of the search over seeds and faults.
     pub asked: StoredProveOptions,
@@ -47,14 +48,15 @@ pub struct Certificate {
     pub verdict: String,
     /// One hash over the digests of all simulation runs that this proof certificate covers.
     pub digest: String,
-    /// If the search ran out of time, the number of time limit checks that passed first. Otherwise `None`.
+    /// If the search ran out of time, how often it had checked its time limit before that. Verification stops at the
+    /// same check.
     pub over_after: Option<u64>,
     /// The name and result of each batch of simulation runs, in order.
     pub batches: Vec<(String, RunTotals)>,
 }
 
-/// The keys that a certificate file has beside those of [`Certificate`]. Parse this type and `Certificate` from the
-/// same text. Files from earlier releases lack these keys.
+/// The harm from faults that a certificate file records. It is stored next to the keys of [`Certificate`], so parse
+/// both types from the same text. Files from earlier releases lack these keys.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct CertifiedRisks {
@@ -94,8 +96,8 @@ pub struct CertificateFile {
 
 impl CertificateFile {
     /// Builds the contents of `certificate.json`, from which others can verify the proof.
-    pub fn new(plan: &Scenario, ask: &ProveOptions, proof: &Proof) -> CertificateFile {
-        CertificateFile { certificate: certificate(plan, ask, proof), risks: CertifiedRisks::of(proof) }
+    pub fn new(scenario: &Scenario, ask: &ProveOptions, proof: &Proof) -> CertificateFile {
+        CertificateFile { certificate: certificate(scenario, ask, proof), risks: CertifiedRisks::of(proof) }
     }
 
     /// Parses a `certificate.json` of this or an earlier release.
@@ -130,13 +132,14 @@ pub struct StoredProveOptions {
     /// Whether the search was asked to stop after the first batch of runs that shows the upgrade to be unsafe.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fail_fast: bool,
-    /// Version of the proof's search algorithm, which determines the order and length of the runs.
+    /// The [`SearchVersion`] of the search, which determines the order and length of its runs. It is 4 if the search
+    /// began with a sample of single faults.
     #[serde(default = "first_search_version", skip_serializing_if = "is_first_search_version")]
     pub course: u32,
     /// The expected faults per hour, if the numbers of faults were weighted by probability.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub faults_per_hour: Option<f64>,
-    /// The names of the custom invariants, strategies and fault kinds that the proving program added.
+    /// The names of the custom invariants, strategies and fault kinds that were registered through the library API.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub own: Vec<String>,
 }
@@ -155,7 +158,6 @@ fn is_first_search_version(version: &u32) -> bool {
 #[error("{0}")]
 pub struct UnusableCertificate(pub String);
 
-/// The verdict's name in JSON.
 const fn verdict_json_name(verdict: Verdict) -> &'static str {
     match verdict {
         Verdict::Holds => "holds",
@@ -164,7 +166,6 @@ const fn verdict_json_name(verdict: Verdict) -> &'static str {
     }
 }
 
-/// The names of all custom invariants, strategies and fault kinds.
 fn custom_definition_names(custom_catalog: &Extensions) -> Vec<String> {
     custom_catalog
         .laws()
@@ -175,12 +176,12 @@ fn custom_definition_names(custom_catalog: &Extensions) -> Vec<String> {
 }
 
 /// Builds the certificate of a proof: the stored scenario, options and results from which others can verify it.
-pub fn certificate(plan: &Scenario, ask: &ProveOptions, proof: &Proof) -> Certificate {
+pub fn certificate(scenario: &Scenario, ask: &ProveOptions, proof: &Proof) -> Certificate {
     let owned = |names: &[&'static str]| names.iter().map(|name| (*name).to_owned()).collect_vec();
     Certificate {
         schema: SCHEMA,
-        scenario: scenario::document(plan),
-        hash: plan.hash.clone(),
+        scenario: scenario::document(scenario),
+        hash: scenario.hash.clone(),
         model_version: proof.model_version.clone(),
         samplers: proof.samplers.clone(),
         asked: StoredProveOptions {
@@ -195,7 +196,7 @@ pub fn certificate(plan: &Scenario, ask: &ProveOptions, proof: &Proof) -> Certif
             fail_fast: proof.scope.fail_fast,
             course: if proof.was_screened { SEARCH_VERSION_WITH_FAULT_SAMPLE } else { SearchVersion::NEWEST as u32 },
             faults_per_hour: ask.faults_per_hour,
-            own: custom_definition_names(&plan.own),
+            own: custom_definition_names(&scenario.own),
         },
         verdict: verdict_json_name(proof.verdict).to_owned(),
         digest: proof.digest.clone(),
@@ -212,7 +213,8 @@ fn version_mismatch(version_kind: &str, build_version: &str, certificate_version
 }
 
 impl Certificate {
-    /// The scenario and proof options, for a certificate that uses no custom extensions.
+    /// The scenario and proof options that the certificate records. Use [`Certificate::question_with`] if the proof
+    /// used custom invariants, strategies or fault kinds.
     ///
     /// # Errors
     /// If this build cannot verify the certificate.
@@ -220,7 +222,8 @@ impl Certificate {
         self.question_with(&Extensions::default())
     }
 
-    /// The scenario and proof options, resolved with the custom extensions in `own`.
+    /// The scenario and proof options that the certificate records. `own` supplies the custom invariants, strategies
+    /// and fault kinds that they name.
     ///
     /// # Errors
     /// If this build cannot verify the certificate.
@@ -243,7 +246,7 @@ impl Certificate {
     /// # Errors
     /// If the certificate is invalid or incompatible with this build.
     pub fn question_anew(&self, own: &Extensions) -> Result<(Scenario, ProveOptions), UnusableCertificate> {
-        let samplers: String = crate::engine::fingerprint().iter().map(|byte| format!("{byte:02x}")).collect();
+        let samplers = sampler_fingerprint();
         if self.schema != SCHEMA {
             return Err(version_mismatch("schema version", &SCHEMA.to_string(), &self.schema.to_string()));
         }
@@ -257,8 +260,8 @@ impl Certificate {
                  created it"
             )));
         }
-        let plan = scenario::parse_with("certificate.toml", &self.scenario, (&[], None), own);
-        let plan = plan.map_err(|refused| UnusableCertificate(refused.to_string()))?;
+        let scenario = scenario::parse_with("certificate.toml", &self.scenario, (&[], None), own);
+        let scenario = scenario.map_err(|refused| UnusableCertificate(refused.to_string()))?;
         let asked = &self.asked;
         let kinds = ask::kinds_with(&asked.kinds, own).map_err(|unknown| UnusableCertificate(unknown.to_string()))?;
         let laws = asked
@@ -282,7 +285,7 @@ impl Certificate {
             .or_else(|| self.batches.iter().find_map(|(name, tally)| describe_impossible_run_counts(name, tally)))
         {
             Some(mistake) => Err(UnusableCertificate(mistake)),
-            None => Ok((plan, ask)),
+            None => Ok((scenario, ask)),
         }
     }
 
@@ -292,8 +295,8 @@ impl Certificate {
         SearchOptions { reach, fail_fast: self.asked.fail_fast || self.must_rerun_until_refuted(), part: None }
     }
 
-    /// Whether an older simulation model refuted the plan and then ran out of time. The current model may need more
-    /// runs, so the repeated search ignores that time limit until it refutes the plan too.
+    /// Whether the certificate is from an older simulation model, found a failing run, and then ran out of time. The
+    /// current model may need more runs to find a failure, so the repeated search ignores the recorded time limit.
     fn must_rerun_until_refuted(&self) -> bool {
         self.is_of_older_model() && self.over_after.is_some() && self.verdict == verdict_json_name(Verdict::Refuted)
     }
@@ -304,41 +307,45 @@ impl Certificate {
     /// If a run cannot be completed.
     pub fn prove_again(
         &self,
-        plan: &Scenario,
+        scenario: &Scenario,
         ask: &ProveOptions,
-        work: &mut ExecOptions<'_>,
+        exec: &mut ExecOptions<'_>,
     ) -> Result<Proof, SearchFailure> {
         let screening = if self.asked.course == SEARCH_VERSION_WITH_FAULT_SAMPLE {
             FaultSampleScreening::Allowed
         } else {
             FaultSampleScreening::Disabled
         };
-        search::prove_to_depth(plan, ask, self.manner(), screening, FaultAnalysisDepth::Counterexample, work)
+        let mode = SearchMode { options: self.manner(), screening, depth: FaultAnalysisDepth::Counterexample };
+        search::prove_in_mode(scenario, ask, mode, exec)
     }
 
-    /// Whether the original search had run out of time at its `look`-th check of the time limit, counted from 0.
+    /// Whether the original search was out of time when it checked its time limit for the `look`-th time, counted from
+    /// 0. A repeated search uses this to stop at the same point.
     pub fn was_over(&self, look: u64) -> bool {
         self.over_after.is_some_and(|after| look >= after) && !self.must_rerun_until_refuted()
     }
 
     /// Returns a message if the certificate's recorded hash does not match its scenario. Simulates nothing.
-    pub fn forged(&self, plan: &Scenario) -> Option<String> {
-        // The original scenario file may have had no `name`, but the certificate's copy of it always has one.
+    pub fn forged(&self, scenario: &Scenario) -> Option<String> {
+        // The embedded scenario always has a `name` key, but the hashed original file may have had none. So also accept
+        // the hash of the scenario without that key.
         let unnamed = || {
-            let mut table = plan.table.clone();
+            let mut table = scenario.table.clone();
             table.entries.retain(|(key, _)| key.name != "name");
             scenario::table_hash_hex(&table)
         };
-        let differs = plan.hash != self.hash && unnamed() != self.hash;
+        let differs = scenario.hash != self.hash && unnamed() != self.hash;
         differs.then(|| {
             format!(
                 "the certificate records scenario hash {}, but its embedded scenario has hash {}",
-                self.hash, plan.hash
+                self.hash, scenario.hash
             )
         })
     }
 
-    /// Describes how the verdict of `anew` differs from this certificate's, from an older simulation model, if it does.
+    /// For a certificate of an older simulation model: describes how its verdict differs from that of `anew`, the same
+    /// proof under the current model. `None` if the verdicts agree.
     pub fn correction(&self, anew: &Proof) -> Option<String> {
         let corrected = self.verdict != verdict_json_name(anew.verdict);
         corrected.then(|| {
@@ -416,8 +423,8 @@ impl<'c> Verifier<'c> {
         }
     }
 
-    /// Also checks each batch's recorded flaws and residual risks (avoidable and unavoidable harm from faults). Without
-    /// that record, every batch that may have found such harm is run again.
+    /// Makes the verifier also compare each repeated batch's harm from faults with the record in `risks`. Without that
+    /// record, every batch that may have found such harm must be run again.
     pub fn with_risks(self, risks: &'c CertifiedRisks) -> Verifier<'c> {
         Verifier { violations: risks.violations.as_ref(), ..self }
     }

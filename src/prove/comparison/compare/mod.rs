@@ -12,19 +12,20 @@ pub use self::differences::{DifferenceKind, SettingDifference};
 pub use self::risk::{RiskOptions, VariantRisk};
 use self::row::VariantRuns;
 pub use self::row::{FinalState, MetricSpread, MetricSpread as Spread, VariantResult, VariantResult as Row};
-use super::drawn::RunMetrics;
 use super::ranking::{self, Difference, NoWinner, Tie};
 use crate::base::{Collect, DynSort};
 use crate::prove::assess::risk::FailureRate;
-use crate::prove::explore::alike::Shard;
-use crate::prove::explore::search::ENUMERATED_SEED;
+use crate::prove::options::{ENUMERATED_SEED, Shard};
 use crate::prove::review::{AssumptionReview, ProgressAndCancellation};
-use crate::prove::stored::batch::{BatchRunner, ExecOptions, SearchFailure, catch_run_failure};
+use crate::prove::runs::batch::{
+    BatchRunner, ExecOptions, SearchFailure, catch_enumerated_run_failure, run_seed_with_detail,
+};
+use crate::prove::runs::drawn::RunMetrics;
 use crate::scenario::Scenario;
 use crate::scenario::grid::{Cell, Factor, Grid};
 use crate::sim::caveats::Caveats;
 use crate::sim::outcome::{ScenarioId, Verdict};
-use crate::sim::{self, MODEL_VERSION, OutcomeDetailLevel, RunOptions};
+use crate::sim::{self, MODEL_VERSION, OutcomeDetailLevel};
 use crate::strategy::TargetVersionUse;
 
 // The names of earlier releases.
@@ -53,14 +54,14 @@ pub struct Comparison {
     pub seeds: u64,
     /// Confidence level of the intervals.
     pub confidence: f64,
-    /// The name of the first row, if it meets the objectives on every seed, completes the upgrade, was hit by every
-    /// scheduled fault and is significantly better than every other row.
+    /// The name of the top-ranked variant, if it passes on every seed, completes the upgrade, was hit by every
+    /// scheduled fault and is significantly better than every other variant.
     pub winner: Option<String>,
-    /// Why no compared variant is the winner.
+    /// Why the top-ranked variant is not declared the winner. `None` if it is the winner.
     pub no_winner: Option<NoWinner>,
     /// The metric that ranks the second-best upgrade variant behind the best. `None` if all metrics are equal.
     pub lead: Option<Difference>,
-    /// The settings that the comparison varies. Empty if the variants were not built as a grid.
+    /// The settings that differ between the variants, with their values. Empty if the variants were listed one by one.
     pub factors: Vec<Factor>,
     /// The overrides that apply to all variants (`--set`).
     pub settings: Vec<String>,
@@ -80,11 +81,13 @@ pub struct Comparison {
     pub pairs: Vec<PairedComparison>,
     /// The variants that are not significantly worse than the top-ranked variant, in the order of the ranking.
     pub ties: Vec<Tie>,
-    /// The defaults that differ between variants, and the settings that a variant ignores.
+    /// The settings that differ between variants although the user did not vary them, such as a strategy's defaults.
     pub differences: Vec<SettingDifference>,
-    /// Sentences that name the infrastructure settings that all variants share in place of their own defaults.
+    /// Notes for the reader, one sentence each, on the infrastructure settings that were made equal for all variants
+    /// although their strategies have different defaults.
     pub shared_infrastructure: Vec<String>,
-    /// The unsimulated input and assumed values of the top-ranked variant.
+    /// What the top-ranked variant's result does not cover: manifest contents that could not be simulated, and values
+    /// that were assumed.
     #[serde(flatten)]
     pub caveats: Caveats,
     /// Problems that the cluster had before the upgrade.
@@ -101,8 +104,8 @@ pub struct Comparison {
 }
 
 impl Comparison {
-    /// Whether the ranking can be relied on: `undecided` if unsimulated input (or, in a strict scenario, an assumed
-    /// value) could change the ranking, and otherwise `holds`.
+    /// `holds` if the ranking can be relied on. `undecided` if it could change because some manifest contents were not
+    /// simulated or, with `--strict`, because a value was only assumed.
     pub fn verdict(&self) -> Verdict {
         self.caveats.caveat_adjusted_verdict(Verdict::Holds)
     }
@@ -120,8 +123,8 @@ pub struct PairedComparison {
     /// The p-value of the difference in the variants' failing seeds (exact McNemar test). It is Holm-corrected for all
     /// pairs of variants, because the same runs decide which variant comes first.
     pub p: f64,
-    /// Confidence interval of the two variants' median difference in time at risk of dropping requests, in seconds. Not
-    /// corrected for multiple comparisons.
+    /// The confidence interval of the median difference in time at risk of dropping requests (second variant minus
+    /// first), in seconds. Not corrected for multiple comparisons.
     pub exposed_s: Option<(f64, f64)>,
     /// Confidence interval of the median difference in duration, over the seeds on which both variants completed.
     pub seconds: Option<(f64, f64)>,
@@ -130,7 +133,8 @@ pub struct PairedComparison {
 /// The number of seeds that are simulated before their results are saved, so that an interrupted comparison can resume.
 const SEEDS_PER_SAVED_BATCH: usize = 64;
 
-/// Simulates every variant on the seeds from 1, except for the runs that the journal has, and ranks the variants.
+/// Simulates every variant on seeds 1 to `seeds`, and ranks the variants. Runs that [`ExecOptions::journal`] has stored
+/// are not repeated.
 ///
 /// # Errors
 /// If a run could not finish.
@@ -138,9 +142,9 @@ pub fn compare(
     base: &Scenario,
     variants: &[Variant],
     (seeds, confidence): (u64, f64),
-    work: &mut ExecOptions<'_>,
+    exec: &mut ExecOptions<'_>,
 ) -> Result<Comparison, SearchFailure> {
-    compare_grid(base, variants, &Grid::default(), seeds, confidence, work)
+    compare_grid(base, variants, &Grid::default(), seeds, confidence, exec)
 }
 
 /// Simulates and ranks the variants that [`expand`](crate::scenario::grid::expand) built, like [`compare`].
@@ -153,9 +157,9 @@ pub fn compare_grid(
     grid: &Grid,
     seeds: u64,
     confidence: f64,
-    work: &mut ExecOptions<'_>,
+    exec: &mut ExecOptions<'_>,
 ) -> Result<Comparison, SearchFailure> {
-    compare_risks(base, variants, grid, seeds, confidence, None, work)
+    compare_risks(base, variants, grid, seeds, confidence, None, exec)
 }
 
 /// Ranks variants like [`compare_grid`] or, with `risk`, by the probability that one injected fault does harm.
@@ -169,10 +173,10 @@ pub fn compare_risks(
     seeds: u64,
     confidence: f64,
     risk: Option<&RiskOptions>,
-    work: &mut ExecOptions<'_>,
+    exec: &mut ExecOptions<'_>,
 ) -> Result<Comparison, SearchFailure> {
-    let (review, variants) = &review_variant_assumptions(variants, work.stop)?;
-    let mut runner = BatchRunner::new(work)?;
+    let (review, variants) = &review_variant_assumptions(variants, exec.stop)?;
+    let mut runner = BatchRunner::new(exec)?;
     let all_runs = simulate_variants_on_seeds(variants, &Vec::from_iter(1..=seeds), &mut runner)?;
     let fired = all_runs.iter().flatten().flat_map(|run| &run.fired).map(String::as_str).collect_set();
     let any_upgrades = variants.iter().any(|variant| changes_kubernetes_version(&variant.plan));
@@ -194,7 +198,7 @@ pub fn compare_risks(
         }
     }
     let ranking = ranking::rank_variants(&mut rows, confidence, risk.is_some());
-    let (plan, simulated) =
+    let (scenario, simulated) =
         match rows.first().and_then(|row| Some((row, inputs.iter().find(|it| it.is_same_variant_as(row))?))) {
             Some((row, it)) => (&it.variant.plan, if row.refuted == 0 { Verdict::Holds } else { Verdict::Refuted }),
             None => (base, Verdict::Undecided),
@@ -205,8 +209,8 @@ pub fn compare_risks(
     }
     let monitor = ProgressAndCancellation::new(Some(stop), runner.work_for_nested_search().progress);
     Ok(Comparison {
-        caveats: catch_run_failure(ENUMERATED_SEED, Vec::new, || review.caveats(plan, simulated, monitor))?,
-        existing_problems: sim::pre_upgrade_problems(plan, ENUMERATED_SEED),
+        caveats: catch_enumerated_run_failure(|| review.caveats(scenario, simulated, monitor))?,
+        existing_problems: sim::pre_upgrade_problems(scenario, ENUMERATED_SEED),
         schema: 1,
         scenario: ScenarioId { name: base.name.clone(), hash: base.hash.clone() },
         model_version: MODEL_VERSION.to_owned(),
@@ -231,9 +235,9 @@ pub fn compare_risks(
     })
 }
 
-fn changes_kubernetes_version(plan: &Scenario) -> bool {
-    plan.strategy.entry.target != TargetVersionUse::Ignored
-        && plan.spec.control_plane.from != plan.spec.control_plane.to
+fn changes_kubernetes_version(scenario: &Scenario) -> bool {
+    scenario.strategy.entry.target != TargetVersionUse::Ignored
+        && scenario.spec.control_plane.from != scenario.spec.control_plane.to
 }
 
 /// Simulates one shard's seeds of all variants and stores the results, from which [`compare`] can continue. Returns the
@@ -245,11 +249,11 @@ pub fn run_shard(
     variants: &[Variant],
     seeds: u64,
     part: Shard,
-    work: &mut ExecOptions<'_>,
+    exec: &mut ExecOptions<'_>,
 ) -> Result<u64, SearchFailure> {
     let own = (1..=seeds).filter(|seed| part.shard_contains_seed(*seed)).collect_vec();
-    let (_, variants) = &review_variant_assumptions(variants, work.stop)?;
-    let all_runs = simulate_variants_on_seeds(variants, &own, &mut BatchRunner::new(work)?)?;
+    let (_, variants) = &review_variant_assumptions(variants, exec.stop)?;
+    let all_runs = simulate_variants_on_seeds(variants, &own, &mut BatchRunner::new(exec)?)?;
     Ok(all_runs.iter().map(|runs| runs.len() as u64).sum())
 }
 
@@ -260,19 +264,18 @@ fn review_variant_assumptions(
     stop: &AtomicBool,
 ) -> Result<(AssumptionReview, Vec<Variant>), SearchFailure> {
     // The order in which the variants were given must not affect the result.
-    let mut plans = variants.iter().map(|variant| &variant.plan).collect_vec();
-    plans.dyn_sort_by_key(|&plan| &plan.hash);
+    let mut scenarios = variants.iter().map(|variant| &variant.plan).collect_vec();
+    scenarios.dyn_sort_by_key(|&scenario| &scenario.hash);
     let mut review = AssumptionReview::keeping_assumed_values(ENUMERATED_SEED);
-    for plan in plans {
-        review =
-            catch_run_failure(ENUMERATED_SEED, Vec::new, || AssumptionReview::new(plan, ENUMERATED_SEED, Some(stop)))?;
+    for scenario in scenarios {
+        review = catch_enumerated_run_failure(|| AssumptionReview::new(scenario, ENUMERATED_SEED, Some(stop)))?;
         if review.uses_favorable_infrastructure() {
             break;
         }
     }
-    let basis =
+    let effective =
         |it: &Variant| Variant { name: it.name.clone(), plan: review.scenario_to_simulate(&it.plan).into_owned() };
-    let variants = variants.iter().map(basis).collect_vec();
+    let variants = variants.iter().map(effective).collect_vec();
     Ok((review, variants))
 }
 
@@ -309,18 +312,8 @@ fn simulate_variants_on_seeds(
         let jobs = due.map(job).collect_vec();
         let runs = runner.map_parallel(&jobs, |job| match &job.stored_result {
             Some(run) => Ok(run.clone()),
-            None => {
-                let watch = RunOptions { stop: Some(stop), ..RunOptions::default() };
-                catch_run_failure(job.seed, Vec::new, || {
-                    sim::run_with_detail_level(
-                        OutcomeDetailLevel::Totals,
-                        &variants[job.variant_index].plan,
-                        job.seed,
-                        watch,
-                    )
-                })
-                .map(|run| RunMetrics::of(&run.outcome))
-            }
+            None => run_seed_with_detail(&variants[job.variant_index].plan, job.seed, OutcomeDetailLevel::Totals, stop)
+                .map(|outcome| RunMetrics::of(&outcome)),
         });
         for (job, run) in jobs.iter().zip(runs) {
             let run = run?;

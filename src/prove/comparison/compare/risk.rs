@@ -3,19 +3,18 @@
 use serde::Serialize;
 
 use super::Variant;
+use crate::prove::Proof;
 use crate::prove::ask::ProveOptions;
 use crate::prove::assess::risk::{Chance, FailureRate, Risk};
-use crate::prove::explore::screening::FaultSampleScreening;
-use crate::prove::explore::search::{self, FaultAnalysisDepth};
-use crate::prove::stored::batch::{ExecOptions, NoJournal, SearchFailure};
-use crate::prove::{Proof, SearchOptions};
+use crate::prove::proof::stages::{FaultAnalysisDepth, SearchMode, search_for_violation};
+use crate::prove::runs::batch::{ExecOptions, NoJournal, SearchFailure};
 use crate::sim::outcome::Verdict;
 
 /// The options for ranking variants by their risk under one fault.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct RiskOptions {
-    /// The options of each variant's fault search. Only one fault is injected, whatever `faults` says.
+    /// The options of each variant's fault search. Their `faults` field is ignored: one fault is injected per run.
     pub proof: ProveOptions,
     /// The component failure rate from which the chances of harm are computed.
     pub failure_rate: FailureRate,
@@ -29,9 +28,10 @@ pub struct VariantRisk {
     pub flaw_total: Option<Chance>,
     /// The chance per upgrade that a fault causes unavoidable harm (a residual risk). `None` if none was found.
     pub residual_total: Option<Chance>,
-    /// Harm from one fault that the upgrade variant could avoid, worst first. Only `prove` adds causes and fixes.
+    /// Harm from one fault that a different upgrade plan could avoid, worst first. A comparison leaves out the causes
+    /// and fixes, which `rollproof prove` reports.
     pub flaws: Vec<Risk>,
-    /// Harm that no plan avoids, worst first.
+    /// Harm from one fault that no upgrade plan can avoid, worst first.
     pub residual_risks: Vec<Risk>,
 }
 
@@ -44,16 +44,11 @@ pub(super) fn measure_single_fault_risk(
 ) -> Result<Option<VariantRisk>, SearchFailure> {
     let ExecOptions { jobs, progress, stop, over, .. } = *outer;
     let progress = |stage: &str, done, of| progress(&format!("{}: {stage}", variant.name), done, of);
-    let mut work = ExecOptions { jobs, progress: &progress, stop, over, journal: &mut NoJournal };
-    let ask = ProveOptions { faults: 1, statics: false, faults_per_hour: None, ..options.proof.clone() };
-    let Proof { mut risks, stages, verdict, .. } = search::search_for_violation(
-        &variant.plan,
-        &ask,
-        SearchOptions::default(),
-        FaultSampleScreening::Disabled,
-        FaultAnalysisDepth::VulnerableWindows,
-        &mut work,
-    )?;
+    let mut exec = ExecOptions { jobs, progress: &progress, stop, over, journal: &mut NoJournal };
+    let prove_options = options.proof.for_nested_search();
+    let mode = SearchMode::to_depth(FaultAnalysisDepth::VulnerableWindows);
+    let Proof { mut risks, stages, verdict, .. } =
+        search_for_violation(&variant.plan, &prove_options, mode, &mut exec)?;
     risks.assume(options.failure_rate);
     let has_all_chances = risks.flaws.is_empty() == risks.flaw_total.is_none()
         && risks.residual_risks.is_empty() == risks.residual_total.is_none();

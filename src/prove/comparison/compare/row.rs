@@ -7,14 +7,14 @@ use serde::Serialize;
 
 use super::{Variant, VariantRisk};
 use crate::base::{Collect, DynSort, Ratio};
-use crate::prove::comparison::drawn::{RunEnding, RunMetrics, to_seconds};
-use crate::prove::comparison::sweep::SeedHistograms;
 use crate::prove::explain;
-use crate::prove::stored::batch::{SearchFailure, catch_run_failure};
+use crate::prove::runs::batch::{SearchFailure, run_seed};
+use crate::prove::runs::drawn::{RunEnding, RunMetrics, to_seconds};
+use crate::prove::runs::sweep::SeedHistograms;
 use crate::scenario;
 use crate::scenario::grid::Cell;
+use crate::sim::Outcome;
 use crate::sim::outcome::NodeCount;
-use crate::sim::{self, FinishedRun, Outcome, RunOptions};
 use crate::statistics::quantiles;
 
 const P5_QUANTILE: Ratio = Ratio::from_ppm(50_000);
@@ -105,7 +105,8 @@ pub struct VariantResult {
     /// Whether the variant is on the Pareto front: no other variant is at least as good in both time at risk and
     /// duration, and better in one.
     pub front: bool,
-    /// Lines that explain the variant's first failing seed. If no seed fails, they name the longest upgrade phases.
+    /// Lines that explain why the variant failed on its first failing seed. If no seed failed, they name the upgrade
+    /// phases that took longest.
     pub mechanism: Vec<String>,
     /// The variant's scenario as TOML.
     #[serde(skip)]
@@ -159,7 +160,6 @@ pub(super) struct VariantRuns<'a> {
     pub(super) variant: &'a Variant,
     pub(super) grid_cell: &'a Cell,
     pub(super) runs: &'a [RunMetrics],
-    /// The faults that fired during the upgrade in any run of any variant.
     pub(super) faults_fired_in_any_variant: &'a BTreeSet<&'a str>,
     pub(super) skips_upgrade: bool,
 }
@@ -171,11 +171,11 @@ impl VariantRuns<'_> {
 
     /// Summarises the variant's runs. Simulates up to two seeds again to get details for the report.
     pub(super) fn summarize(&self, stop: &AtomicBool) -> Result<VariantResult, SearchFailure> {
-        let (Variant { name, plan }, runs) = (self.variant, self.runs);
-        let is_managed = plan.spec.control_plane.managed;
+        let (Variant { name, plan: scenario }, runs) = (self.variant, self.runs);
+        let is_managed = scenario.spec.control_plane.managed;
         let mean = |sum: f64| sum / runs.len().max(1) as f64;
         let count = |keep: fn(&RunMetrics) -> bool| runs.iter().filter(|run| keep(run)).count() as u64;
-        let pods: u64 = plan.spec.apps.iter().map(|app| u64::from(app.replicas)).sum();
+        let pods: u64 = scenario.spec.apps.iter().map(|app| u64::from(app.replicas)).sum();
         let by_cause = sum_by_key(runs.iter().flat_map(|run| &run.causes).map(|(cause, lost)| (cause.clone(), *lost)));
         let no_return = quantiles::of_integers(&sorted(runs.iter().filter_map(|run| run.no_return)), MEDIAN_QUANTILE);
         let mut sweep = SeedHistograms::default();
@@ -183,8 +183,8 @@ impl VariantRuns<'_> {
         Ok(VariantResult {
             name: name.clone(),
             label: if self.grid_cell.label.is_empty() { name.clone() } else { self.grid_cell.label.clone() },
-            strategy: plan.strategy.name().to_owned(),
-            hash: plan.hash.clone(),
+            strategy: scenario.strategy.name().to_owned(),
+            hash: scenario.hash.clone(),
             settings: self.grid_cell.settings.clone(),
             warnings: self.grid_cell.warnings.clone(),
             holds: count(|run| run.holds),
@@ -213,7 +213,7 @@ impl VariantRuns<'_> {
             front: false,
             mechanism: self.explanation_lines(&by_cause, stop)?,
             by_cause,
-            document: scenario::document(plan),
+            document: scenario::document(scenario),
             levels: self.grid_cell.levels.clone(),
             runs: runs.to_vec(),
         })
@@ -244,7 +244,7 @@ impl VariantRuns<'_> {
 
     fn least_ready_workload(&self) -> Option<(String, f64)> {
         let apps = self.variant.plan.spec.apps.iter();
-        // A run's Ready counts are ordered by workload name, so sort the replicas likewise.
+        // Order the replica counts by workload name, as each run orders its lowest Ready pod counts.
         let replicas = apps.map(|app| (app.name.as_str(), app.replicas)).collect_map();
         let share = |(index, (name, replicas)): (usize, (&str, u32))| {
             let least = self.runs.iter().filter_map(|run| run.ready.get(index)).min()?;
@@ -257,14 +257,9 @@ impl VariantRuns<'_> {
         self.runs.iter().position(predicate).map(|index| index as u64 + 1)
     }
 
-    fn rerun(&self, seed: u64, trace: bool, stop: &AtomicBool) -> Result<FinishedRun, SearchFailure> {
-        let watch = RunOptions { trace, stop: Some(stop), ..RunOptions::default() };
-        catch_run_failure(seed, Vec::new, || sim::run(&self.variant.plan, seed, watch))
-    }
-
     fn first_incomplete_run_state(&self, stop: &AtomicBool) -> Result<Option<FinalState>, SearchFailure> {
         let Some(seed) = self.first_seed_where(|run| !run.is_completed()) else { return Ok(None) };
-        let outcome = self.rerun(seed, false, stop)?.outcome;
+        let outcome = run_seed(&self.variant.plan, seed, false, stop)?.outcome;
         let pools = self.variant.plan.spec.pools.iter();
         let untouched = pools.filter(|pool| !pool.upgrade).map(|pool| &pool.name).collect_set();
         let is_upgraded = |count: &NodeCount| count.pool.as_ref().is_none_or(|pool| !untouched.contains(pool));
@@ -285,7 +280,7 @@ impl VariantRuns<'_> {
         stop: &AtomicBool,
     ) -> Result<Vec<String>, SearchFailure> {
         let refuted = self.first_seed_where(|run| run.refuted);
-        let finished = self.rerun(refuted.unwrap_or(1), refuted.is_some(), stop)?;
+        let finished = run_seed(&self.variant.plan, refuted.unwrap_or(1), refuted.is_some(), stop)?;
         let mut lines = Vec::new();
         if !losses_by_cause.is_empty() {
             let causes = losses_by_cause.iter().map(|(cause, lost)| (cause.as_str(), *lost as f64)).collect_vec();

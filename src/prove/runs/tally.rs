@@ -9,18 +9,17 @@ use crate::base::{Collect, Time};
 use crate::fault::FaultSpec;
 use crate::observe::laws;
 use crate::prove::assess::classify::{HarmClassification, HarmClassifier};
-use crate::prove::assess::cost::{ControlRunHarm, FaultTimeAtRisk};
+use crate::prove::assess::cost::{ControlRunHarm, FaultTimeAtRisk, to_nanos};
 use crate::prove::assess::violations::{Violation, ViolationKey, Violations};
-use crate::prove::comparison::sweep::{HistogramSample, SeedHistograms};
+use crate::prove::runs::sweep::{HistogramSample, SeedHistograms};
 use crate::sim::outcome::Verdict;
 use crate::sim::{Outcome, RunError};
 use crate::world::spec::Spec;
 
+pub use crate::prove::assess::violations::FaultKeys;
+
 // The names of earlier releases.
 pub use self::{RefutingRun as Witness, RunAggregator as Sum, RunSummary as Seen, RunTotals as Tally};
-
-/// The keys of a `[[fault]]`, each with its value as TOML.
-pub type FaultKeys = Vec<(String, String)>;
 
 /// Totals over a set of simulation runs, such as the number of failing runs and the most requests lost.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -38,7 +37,7 @@ pub struct RunTotals {
     pub events: u64,
     /// For each combination of injected fault kinds, the number of runs and of runs that show the upgrade unsafe.
     pub by_kind: BTreeMap<String, Counts>,
-    /// The number of refuting runs, by the first invariant that they violated.
+    /// The number of failing runs, by the name of the first invariant that each violated.
     pub by_law: BTreeMap<String, u64>,
     /// The time at risk of dropping requests without and with the upgrade, for fault kinds that were run both ways.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -49,8 +48,9 @@ pub struct RunTotals {
     pub lost_max: u64,
     /// The lowest etcd failure tolerance in any run. `None` if etcd is not observable.
     pub margin_min: Option<i64>,
-    /// The failing run to show as the example. Chosen by catalog order of the violated invariant, then by the most time
-    /// at risk of dropping requests that the upgrade adds to the faults, then by run order.
+    /// The failing run to show as the example, if any run failed. It is the one whose violated invariant comes first in
+    /// the catalog. Ties go to the run in which the upgrade adds the most time at risk of dropping requests, and then
+    /// to the earlier run.
     pub first: Option<RefutingRun>,
     /// Histograms of the runs' lost requests and durations.
     #[serde(default)]
@@ -92,8 +92,9 @@ pub struct RefutingRun {
 }
 
 impl RefutingRun {
-    /// Sorts failing runs by catalog order of the violated invariant, then by most added time at risk of request loss.
-    fn clearest_refutation_sort_key(&self) -> (usize, std::cmp::Reverse<u64>) {
+    /// Ranks failing runs as examples, lowest first: by the violated invariant's position in the catalog, then by the
+    /// most time at risk of dropping requests that the upgrade added.
+    fn example_rank(&self) -> (usize, std::cmp::Reverse<u64>) {
         let law = laws::CATALOG.iter().position(|law| law.name() == self.law).unwrap_or(usize::MAX);
         let ordinary = self.ordinary.as_ref().map_or(0, |cost| cost.exposed);
         (law, std::cmp::Reverse(self.exposed_ns.saturating_sub(ordinary)))
@@ -101,8 +102,7 @@ impl RefutingRun {
 }
 
 impl RunTotals {
-    /// Whether two tallies agree in everything but the wording of their example of a refuting run, which may change
-    /// between releases.
+    /// Whether two totals are equal, ignoring their example run's message, whose wording may change between releases.
     pub(in crate::prove) fn has_same_results(&self, other: &RunTotals) -> bool {
         let without_message = |tally: &RunTotals| {
             let first = tally.first.clone().map(|witness| RefutingRun { message: String::new(), ..witness });
@@ -116,12 +116,8 @@ impl RunTotals {
         !self.by_kind.is_empty() && (self.refuted > 0 || !self.ordinary.is_empty())
     }
 
-    fn keep_clearest_refuting_run(&mut self, witness: &RefutingRun) {
-        if self
-            .first
-            .as_ref()
-            .is_none_or(|shown| witness.clearest_refutation_sort_key() < shown.clearest_refutation_sort_key())
-        {
+    fn update_example_run(&mut self, witness: &RefutingRun) {
+        if self.first.as_ref().is_none_or(|shown| witness.example_rank() < shown.example_rank()) {
             self.first = Some(witness.clone());
         }
     }
@@ -153,16 +149,16 @@ impl RunSummary {
             seed: outcome.seed,
             faults: faults.iter().map(|fault| fault.keys(spec)).collect_vec(),
             law: reason.law.clone(),
-            at_ns: (reason.at_s * 1e9).round() as u64,
+            at_ns: to_nanos(reason.at_s),
             message: reason.message.clone(),
             digest: outcome.digest.clone(),
-            exposed_ns: (outcome.requests.exposed_s * 1e9).round() as u64,
+            exposed_ns: to_nanos(outcome.requests.exposed_s),
             ordinary: None,
         });
         RunSummary {
             verdict: outcome.verdict,
             events: outcome.events,
-            time_at_risk_ns: (outcome.requests.exposed_s * 1e9).round() as u64,
+            time_at_risk_ns: to_nanos(outcome.requests.exposed_s),
             lost_requests: outcome.requests.lost,
             min_etcd_margin: outcome.etcd.as_ref().map(|etcd| etcd.min_margin),
             digest: outcome.digest.clone(),
@@ -251,7 +247,7 @@ impl RunAggregator {
         }
         if let Some(witness) = seen.witness {
             *tally.by_law.entry(witness.law.clone()).or_default() += 1;
-            tally.keep_clearest_refuting_run(&witness);
+            tally.update_example_run(&witness);
         }
         self.violations.add_run(seen.violations);
         self.digest.update(seen.digest.as_bytes());
@@ -283,7 +279,7 @@ impl RunAggregator {
             *sum = sum.saturating_add(*count);
         }
         if let Some(witness) = &other.first {
-            tally.keep_clearest_refuting_run(witness);
+            tally.update_example_run(witness);
         }
         self.digest.update(other.digest.as_bytes());
     }
@@ -293,7 +289,7 @@ impl RunAggregator {
         &self.tally
     }
 
-    /// The totals and the violations of the runs that were added one by one.
+    /// Returns the totals over all added runs, together with the violations of the runs that [`Self::add`] added.
     pub(in crate::prove) fn into_batch_result(mut self) -> BatchResult {
         BatchResult { violations: std::mem::take(&mut self.violations), tally: self.finish() }
     }
@@ -310,8 +306,5 @@ fn is_zero(count: &u64) -> bool {
 }
 
 fn min_ignoring_none(one: Option<i64>, other: Option<i64>) -> Option<i64> {
-    match (one, other) {
-        (Some(one), Some(other)) => Some(one.min(other)),
-        (one, other) => one.or(other),
-    }
+    one.into_iter().chain(other).min()
 }

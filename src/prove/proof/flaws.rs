@@ -1,9 +1,9 @@
-//! Finds the cause of each flaw (avoidable harm from a fault) from the findings of its worst run, and tests the remedy
-//! for that cause.
+//! Finds the cause of each flaw (avoidable harm from a fault) in its worst run, and tests the remedy for that cause.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
 
+use super::stages::{FaultAnalysisDepth, SearchMode, search_for_violation};
 use crate::base::Collect;
 use crate::fault::FaultEntry;
 use crate::observe::harm::WorkloadDowntime;
@@ -11,14 +11,12 @@ use crate::observe::laws;
 use crate::prove::ask::ProveOptions;
 use crate::prove::assess::objective::with_objective_for;
 use crate::prove::assess::risk::{FlawFix, HarmMetric, Risk};
-use crate::prove::explore::screening::FaultSampleScreening;
-use crate::prove::explore::search::{self, FaultAnalysisDepth};
 use crate::prove::findings::{Problem, ProblemSubject, diagnose_problems};
 use crate::prove::minimize::counterexample::with_faults;
+use crate::prove::progress;
 use crate::prove::remedies::{self, Cause, ScenarioIndex, SettingChange};
 use crate::prove::report::Proof;
-use crate::prove::stored::batch::{ExecOptions, NoJournal, SearchFailure, catch_run_failure};
-use crate::prove::{SearchOptions, progress};
+use crate::prove::runs::batch::{ExecOptions, NoJournal, SearchFailure, catch_enumerated_run_failure};
 use crate::scenario::{self, Scenario};
 use crate::sim::{self, RunOptions};
 
@@ -28,7 +26,7 @@ const MAX_RUNS_TO_DIAGNOSE_FAULTS: usize = 32;
 const MAX_FAULT_HARMS_TO_FIX: usize = 4;
 /// The most candidate fixes tested in one fault search. Each test takes about as long as injecting one fault kind.
 const MAX_CANDIDATE_FIXES: usize = 6;
-/// The most sets of scenario changes that are combined to fix one case of avoidable harm from a fault.
+/// How many suggested changes are stacked, one after another, to fix one flaw (avoidable harm from a fault).
 const MAX_CHANGE_SETS_PER_FIX: usize = 3;
 /// The number of random seeds that a quick fault search samples besides its systematic fault injections.
 const QUICK_PROOF_SEEDS: u64 = 8;
@@ -36,23 +34,20 @@ const QUICK_PROOF_SEEDS: u64 = 8;
 /// Diagnoses the flaws (avoidable harm from faults). The result has one entry per flaw, which is `None` if the flaw's
 /// run was not replayed.
 pub(crate) fn diagnose_each_fault_harm(
-    plan: &Scenario,
-    request: &ProveOptions,
+    scenario: &Scenario,
+    options: &ProveOptions,
     flaws: &[Risk],
     stop: Option<&AtomicBool>,
 ) -> Result<Vec<Option<Problem>>, sim::RunError> {
-    let index = ScenarioIndex::new(plan);
+    let (index, run_options) = (ScenarioIndex::new(scenario), RunOptions { stop, ..RunOptions::default() });
     let mut replayed = BTreeMap::new();
     let mut all = Vec::new();
     for flaw in flaws {
         let run = (flaw.example.seed, &flaw.example.faults);
         if replayed.len() < MAX_RUNS_TO_DIAGNOSE_FAULTS && !replayed.contains_key(&run) {
-            let table = with_faults(&with_objective_for(plan, request, flaw.faults, &[]), run.1);
-            let problems = match scenario::from_table(&plan.name, table, &plan.own) {
-                Ok(faulty) => diagnose_problems(
-                    &index,
-                    &sim::run(&faulty, run.0, RunOptions { stop, ..RunOptions::default() })?.outcome,
-                ),
+            let table = with_faults(&with_objective_for(scenario, options, flaw.faults, &[]), run.1);
+            let problems = match scenario::from_table(&scenario.name, table, &scenario.own) {
+                Ok(faulty) => diagnose_problems(&index, &sim::run(&faulty, run.0, run_options)?.outcome),
                 Err(_) => Vec::new(),
             };
             replayed.insert(run, problems);
@@ -62,8 +57,8 @@ pub(crate) fn diagnose_each_fault_harm(
     Ok(all)
 }
 
-/// Finds the problem that explains avoidable harm from a fault. Keeps only the causes in the upgrade plan, not the
-/// fault's own direct effects.
+/// Selects, from the `problems` of a replayed run, the one that explains `flaw` (avoidable harm from a fault). Its
+/// causes are narrowed to weaknesses of the upgrade plan, without the fault's direct effects.
 fn problem_behind_fault_harm(flaw: &Risk, problems: &[Problem], index: &ScenarioIndex<'_>) -> Option<Problem> {
     let example = &flaw.example;
     let is_named = |problem: &&Problem| match (&problem.subject, &example.workload) {
@@ -74,24 +69,23 @@ fn problem_behind_fault_harm(flaw: &Risk, problems: &[Problem], index: &Scenario
         }
         (ProblemSubject::Cluster(_), Some(_)) => false,
     };
-    // The findings blame the workload that dropped the requests, which may be a proxy in front of the harmed workload.
+    // If no problem names the harmed workload, take the workload with the longest time at risk of dropping requests. It
+    // may be a proxy in front of the harmed one.
     let worst =
         || problems.iter().filter(|it| it.subject.workload().is_some()).max_by_key(|it| it.evidence.time_at_risk);
     let mut problem = problems.iter().find(is_named).or_else(worst)?.clone();
     let has = |causes: &[Cause]| problem.causes.iter().any(|cause| causes.contains(cause));
-    // If the fault hits a control-plane node, which runs none of the workload's pods, then running pods can only have
-    // become NotReady because their kubelets lost the API server.
-    let is_stranded = flaw.control_plane
+    // A fault on a control-plane node that hosts none of the workload's pods leaves those pods running. They can then
+    // only have become NotReady because their kubelets lost the API server.
+    let avoids_control_plane = |app| !index.scenario.layout.node_group_allows_workload(&index.scenario.spec, app, None);
+    let kubelets_lost_api = flaw.control_plane
         && problem.evidence.downtime.as_ref().is_some_and(WorkloadDowntime::pod_was_only_unready)
-        && problem
-            .subject
-            .workload()
-            .is_some_and(|app| !index.plan.layout.node_group_allows_workload(&index.plan.spec, app, None));
+        && problem.subject.workload().is_some_and(avoids_control_plane);
     let main = match example.measure {
         HarmMetric::Invariant if example.invariant == laws::ETCD_QUORUM => Some(Cause::NoSpareEtcdMember),
         HarmMetric::Invariant if example.invariant == laws::APP_QUORUM => Some(Cause::NoSpareAppMember),
         HarmMetric::Invariant => None,
-        _ if is_stranded => Some(Cause::KubeletsOnFailedApiServer),
+        _ if kubelets_lost_api => Some(Cause::KubeletsOnFailedApiServer),
         _ if has(&[Cause::SingleReplica, Cause::PdbBypassed]) => None,
         _ if flaw.control_plane && has(&[Cause::NoPreStop, Cause::ShortPreStop, Cause::ShortLameduck]) => {
             Some(Cause::SlowEndpointUpdate)
@@ -100,8 +94,8 @@ fn problem_behind_fault_harm(flaw: &Risk, problems: &[Problem], index: &Scenario
         HarmMetric::TimeAtRisk if has(&[Cause::ShortPreStop, Cause::ShortLameduck]) => Some(Cause::SlowEndpointUpdate),
         HarmMetric::TimeAtRisk => None,
     };
-    // Drop causes that are only the injected fault itself (a failed pod and its restart), which also occur without an
-    // upgrade.
+    // Remove the two causes that only describe the injected fault (a pod that fails, and its restart). Both also occur
+    // without an upgrade.
     problem.causes.retain(|cause| !matches!(cause, Cause::NotEvicted | Cause::EarlyReadiness));
     if main.is_some() || problem.causes.is_empty() {
         problem.causes = vec![main.unwrap_or(Cause::SlowRecovery)];
@@ -109,27 +103,25 @@ fn problem_behind_fault_harm(flaw: &Risk, problems: &[Problem], index: &Scenario
     Some(problem)
 }
 
-/// Adds the cause to each flaw (avoidable harm from a fault) of a proof and, if `work` is given, a tested fix to the
+/// Adds the cause to each flaw (avoidable harm from a fault) of a proof and, if `exec` is given, a tested fix to the
 /// worst flaws.
 pub(crate) fn add_causes_and_fixes(
-    plan: &Scenario,
-    request: &ProveOptions,
+    scenario: &Scenario,
+    options: &ProveOptions,
     flaws: &mut [Risk],
     problems: &[Option<Problem>],
-    work: Option<&ExecOptions<'_>>,
+    exec: Option<&ExecOptions<'_>>,
 ) -> Result<(), SearchFailure> {
-    let mut tester = work.map(|work| FixTester {
-        scenario: plan,
-        proof_options: request,
-        execution_options: work,
+    let mut tester = exec.map(|exec| FixTester {
+        scenario,
+        proof_options: options,
+        execution_options: exec,
         remaining_risks_by_fix: BTreeMap::new(),
         quorum_fix: None,
     });
     for (rank, (flaw, problem)) in flaws.iter_mut().zip(problems).enumerate() {
-        let Some((problem, cause)) = problem.as_ref().and_then(|it| Some((it, it.causes.first()?.description())))
-        else {
-            continue;
-        };
+        let Some(problem) = problem else { continue };
+        let Some(cause) = problem.causes.first().map(|cause| cause.description()) else { continue };
         (flaw.cause, flaw.explanation) = (Some(cause.name), cause.explanation.to_owned());
         flaw.runbook = problem.runbook.as_ref().map(|blame| blame.line.clone());
         let fix = match tester.as_mut().filter(|_| rank < MAX_FAULT_HARMS_TO_FIX && flaw.faults == 1) {
@@ -137,14 +129,13 @@ pub(crate) fn add_causes_and_fixes(
             None => None,
         };
         let remedy =
-            || ScenarioIndex::new(plan).remedy_for_causes(problem.subject.workload(), &problem.causes).summary();
+            || ScenarioIndex::new(scenario).remedy_for_causes(problem.subject.workload(), &problem.causes).summary();
         let description = || problem.runbook.as_ref().and_then(|blame| blame.fix.clone()).unwrap_or_else(remedy);
         flaw.fix = fix.or_else(|| Some(FlawFix { description: description(), set: Vec::new(), tested: false }));
     }
     Ok(())
 }
 
-/// The cache key of a fault search that tests one candidate fix.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct FixProofCacheKey {
     set_arguments: Vec<String>,
@@ -159,9 +150,10 @@ struct FixTester<'a, 'w> {
     scenario: &'a Scenario,
     proof_options: &'a ProveOptions,
     execution_options: &'a ExecOptions<'w>,
-    /// The avoidable harm from faults that remains with each tested fix. `None` if the fix fails without faults.
+    /// The flaws (avoidable harm from faults) that remain with each tested fix. `None` if the changed scenario could
+    /// not be tested with faults.
     remaining_risks_by_fix: BTreeMap<FixProofCacheKey, Option<Vec<Risk>>>,
-    /// The tested changes that keep etcd's quorum, and the scenario with them.
+    /// The changes that were found to keep etcd's quorum under a fault, and the scenario with those changes applied.
     quorum_fix: Option<(Vec<SettingChange>, Scenario)>,
 }
 
@@ -169,58 +161,46 @@ impl FixTester<'_, '_> {
     fn find_fix(&mut self, flaw: &Risk, problem: &Problem) -> Result<Option<FlawFix>, SearchFailure> {
         let Some(kind) = fault_kind_of_worst_run(flaw, self.proof_options) else { return Ok(None) };
         let document = scenario::document(self.scenario);
-        // No workload change helps while etcd has lost quorum, so test the workload's fix on top of the control-plane
-        // fix.
+        // No workload change helps while etcd has no quorum. So for a control-plane fault, start from the changes that
+        // were already found to keep the quorum.
         let base = self.quorum_fix.clone().filter(|_| flaw.control_plane);
         let (mut changes, mut changed) = base.unwrap_or_else(|| (Vec::new(), self.scenario.clone()));
         for _ in 0..MAX_CHANGE_SETS_PER_FIX {
             let remedy = ScenarioIndex::new(&changed).remedy_for_causes(problem.subject.workload(), &problem.causes);
-            let Some(step) =
-                std::iter::once(remedy.best_practices).chain(remedy.alternatives).find(|it| !it.is_empty())
-            else {
-                break;
-            };
+            let mut candidates = std::iter::once(remedy.best_practices).chain(remedy.alternatives);
+            let Some(step) = candidates.find(|changes| !changes.is_empty()) else { break };
             changes.retain(|old| step.iter().all(|new| new.path() != old.path()));
             changes.extend(step);
-            let set = changes.iter().map(|change| format!("{}={}", change.path(), change.value)).collect_vec();
-            let Ok(plan) = scenario::parse_with(&self.scenario.name, &document, (&set, None), &self.scenario.own)
+            let set = changes.iter().map(SettingChange::set_argument).collect_vec();
+            let Ok(scenario) = scenario::parse_with(&self.scenario.name, &document, (&set, None), &self.scenario.own)
             else {
                 break;
             };
-            changed = plan;
+            changed = scenario;
             let key = FixProofCacheKey {
                 set_arguments: set.clone(),
                 fault_kind: kind.entry.name,
                 needs_sampling: flaw.needs_sampling,
             };
             if !self.remaining_risks_by_fix.contains_key(&key) {
-                if self.remaining_risks_by_fix.len() == MAX_CANDIDATE_FIXES {
+                let tested = self.remaining_risks_by_fix.len();
+                if tested == MAX_CANDIDATE_FIXES {
                     break;
                 }
-                (self.execution_options.progress)(
-                    progress::FIX_TEST_PROGRESS_LABEL,
-                    self.remaining_risks_by_fix.len() as u64,
-                    0,
-                );
-                let ask = match flaw.needs_sampling {
-                    true => ProveOptions {
-                        faults: 1,
-                        kinds: vec![kind],
-                        statics: false,
-                        faults_per_hour: None,
-                        ..self.proof_options.clone()
-                    },
+                (self.execution_options.progress)(progress::FIX_TEST_PROGRESS_LABEL, tested as u64, 0);
+                let options = match flaw.needs_sampling {
+                    true => ProveOptions { kinds: vec![kind], ..self.proof_options.for_nested_search() },
                     false => ProveOptions { laws: self.proof_options.laws.clone(), ..quick_proof_options(vec![kind]) },
                 };
-                let found = match run_nested_fault_search(&changed, &ask, self.execution_options) {
+                let found = match run_nested_fault_search(&changed, &options, self.execution_options) {
                     Err(SearchFailure::Broken { never_healthy: true, .. }) => None,
                     proof => Some(proof?).filter(tested_all_single_faults).map(|proof| proof.risks.flaws),
                 };
                 self.remaining_risks_by_fix.insert(key.clone(), found);
             }
             let Some(Some(remaining)) = self.remaining_risks_by_fix.get(&key) else { break };
-            // Compare the risks without their metric. A fix that turns a total outage into a longer time at risk of
-            // dropping requests has not solved the problem.
+            // Compare two flaws by invariant, workload and fault target, but not by metric. A fix that only turns a
+            // total outage into dropped requests has not removed the flaw.
             let is_same = |other: &Risk| {
                 (&other.example.invariant, &other.example.workload, other.control_plane)
                     == (&flaw.example.invariant, &flaw.example.workload, flaw.control_plane)
@@ -238,9 +218,9 @@ impl FixTester<'_, '_> {
 }
 
 /// The fault kind in the worst run of a flaw (avoidable harm from a fault).
-pub(crate) fn fault_kind_of_worst_run(flaw: &Risk, request: &ProveOptions) -> Option<&'static FaultEntry> {
+pub(crate) fn fault_kind_of_worst_run(flaw: &Risk, options: &ProveOptions) -> Option<&'static FaultEntry> {
     let (_, name) = flaw.example.faults.first()?.iter().find(|(key, _)| key == "kind")?;
-    request.kinds.iter().copied().find(|kind| kind.entry.name == name.trim_matches('"'))
+    options.kinds.iter().copied().find(|kind| kind.entry.name == name.trim_matches('"'))
 }
 
 /// Options for a quick search that injects these fault kinds systematically and samples only a few seeds.
@@ -256,31 +236,23 @@ fn tested_all_single_faults(proof: &Proof) -> bool {
 /// Searches seeds and faults only to find avoidable harm, as part of a larger search. Reports no progress, stores no
 /// results, builds no counterexample and does not measure when faults do harm.
 pub(crate) fn run_nested_fault_search(
-    plan: &Scenario,
-    request: &ProveOptions,
+    scenario: &Scenario,
+    options: &ProveOptions,
     outer: &ExecOptions<'_>,
 ) -> Result<Proof, SearchFailure> {
     let ExecOptions { jobs, stop, over, .. } = *outer;
-    let mut work = ExecOptions { jobs, progress: &|_, _, _| {}, stop, over, journal: &mut NoJournal };
-    search::search_for_violation(
-        plan,
-        request,
-        SearchOptions::default(),
-        FaultSampleScreening::Disabled,
-        FaultAnalysisDepth::ClassifyHarm,
-        &mut work,
-    )
+    let mut exec = ExecOptions { jobs, progress: &|_, _, _| {}, stop, over, journal: &mut NoJournal };
+    search_for_violation(scenario, options, SearchMode::to_depth(FaultAnalysisDepth::ClassifyHarm), &mut exec)
 }
 
 /// The problems behind the flaws (avoidable harm from faults) of a proof.
 pub(crate) fn diagnose_fault_harms(
-    plan: &Scenario,
-    request: &ProveOptions,
+    scenario: &Scenario,
+    options: &ProveOptions,
     proof: &Proof,
     stop: &AtomicBool,
 ) -> Result<Vec<Problem>, SearchFailure> {
-    let all = catch_run_failure(search::ENUMERATED_SEED, Vec::new, || {
-        diagnose_each_fault_harm(plan, request, &proof.risks.flaws, Some(stop))
-    })?;
+    let all =
+        catch_enumerated_run_failure(|| diagnose_each_fault_harm(scenario, options, &proof.risks.flaws, Some(stop)))?;
     Ok(all.into_iter().flatten().collect_vec())
 }

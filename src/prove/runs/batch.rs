@@ -8,9 +8,11 @@ use rayon::prelude::*;
 
 use super::tally::{BatchResult, FaultKeys, RunAggregator, RunSummary, RunTotals};
 use crate::prove::assess::violations::Violations;
-use crate::prove::comparison::drawn::RunMetrics;
-use crate::prove::explore::alike::Shard;
-use crate::sim::RunError;
+use crate::prove::options::{ENUMERATED_SEED, Shard};
+use crate::prove::runs::drawn::RunMetrics;
+use crate::scenario::Scenario;
+use crate::sim::sweep::panic_message;
+use crate::sim::{self, FinishedRun, Outcome, OutcomeDetailLevel, RunError, RunOptions};
 
 // The names of earlier releases.
 pub use self::{ExecOptions as Work, SearchFailure as Failed};
@@ -26,7 +28,7 @@ pub enum SearchFailure {
         why: String,
         /// The seed that reproduces the error.
         seed: u64,
-        /// The injected faults that reproduce the error.
+        /// The faults that were injected into the run that ended in this error.
         faults: Vec<FaultKeys>,
         /// Whether the cluster never became healthy, which is an error in the scenario rather than in the simulator.
         never_healthy: bool,
@@ -62,26 +64,23 @@ pub trait Journal {
     /// # Errors
     /// Returns the reason if the result cannot be stored.
     fn keep(&mut self, batch: &str, tally: &RunTotals) -> Result<(), String>;
-    /// The flaws and residual risks (avoidable and unavoidable harm from faults) of a completed batch. If this returns
-    /// `None`, a batch that may have found such harm is run again.
+    /// The stored flaws and residual risks (avoidable and unavoidable harm from faults) of a completed batch of runs.
+    /// If this returns `None` for a batch that may have found such harm, the batch is run again.
     fn known_violations(&self, _batch: &str) -> Option<Violations> {
         None
     }
-    /// Stores the tally of a completed batch together with its flaws and residual risks (avoidable and unavoidable harm
-    /// from faults).
+    /// Stores the totals of a completed batch of runs together with the harm that its faults caused.
     ///
     /// # Errors
     /// Returns the reason if the batch cannot be stored.
     fn keep_with_violations(&mut self, batch: &str, tally: &RunTotals, _violations: &Violations) -> Result<(), String> {
         self.keep(batch, tally)
     }
-    /// The stored result of one run of a comparison, if there is one. The name `2/17` means seed 17 of the second
-    /// variant.
+    /// The stored result of one run of a comparison, if any. The name `2/17` means seed 17 of the second variant.
     fn known_run(&self, _run: &str) -> Option<RunMetrics> {
         None
     }
-    /// Stores the result of one run of a comparison. Called for every run in a fixed order, including runs already
-    /// stored.
+    /// Stores the result of one run of a comparison. Called for every run in a fixed order, even if already stored.
     ///
     /// # Errors
     /// Returns the reason if the result cannot be stored.
@@ -103,16 +102,15 @@ impl Journal for NoJournal {
     }
 }
 
-/// Execution options of a search: threads, progress, cancellation and journal. They do not change the result of any
-/// run.
+/// Execution options of a search: threads, progress, cancellation and journal. They change no run's result.
 pub struct ExecOptions<'a> {
     /// Number of worker threads, or 0 for one per processor.
     pub jobs: usize,
     /// Progress callback with the stage name, the work done and the total (0 if unknown). Called from any thread, but
     /// never concurrently.
     pub progress: &'a (dyn Fn(&str, u64, u64) + Sync),
-    /// Cancellation flag. Once it is set, the search returns its partial result if `over` is true, and an error
-    /// otherwise.
+    /// Cancellation flag. Once it is set, the search stops. It returns its partial result if the `over` callback says
+    /// that the time budget has run out, and an error otherwise.
     pub stop: &'a AtomicBool,
     /// Returns whether the time budget has run out. Called between batches and after a cancellation.
     pub over: &'a (dyn Fn() -> bool + Sync),
@@ -123,17 +121,17 @@ pub struct ExecOptions<'a> {
 /// Runs batches of simulations on a thread pool, and handles stored results, progress and the time limit.
 pub(in crate::prove) struct BatchRunner<'a, 'w> {
     shard: Option<Shard>,
-    work: &'a mut ExecOptions<'w>,
+    exec: &'a mut ExecOptions<'w>,
     pool: rayon::ThreadPool,
     /// The name and result of each completed batch, in order.
     pub(in crate::prove) batches: Vec<(String, BatchResult)>,
-    /// How often the search has checked its time limit. `timed_out_at_check` is the first check past the limit.
+    /// How often the search has checked its time limit so far.
     time_check_count: u64,
     timed_out_at_check: Option<u64>,
     last_progress: Mutex<ProgressState>,
 }
 
-/// The search stage and the amount of work done that were last passed to the progress callback.
+/// The arguments of the last call of the progress callback.
 #[derive(Debug, Default)]
 struct ProgressState {
     stage_name: String,
@@ -153,16 +151,15 @@ impl ProgressState {
     }
 }
 
-/// The summary of one run, or the error that ended it.
 pub(in crate::prove) type RunResult = Result<RunSummary, SearchFailure>;
 
 impl<'a, 'w> BatchRunner<'a, 'w> {
-    pub(in crate::prove) fn new(work: &'a mut ExecOptions<'w>) -> Result<BatchRunner<'a, 'w>, SearchFailure> {
-        let pool = rayon::ThreadPoolBuilder::new().num_threads(work.jobs).build();
+    pub(in crate::prove) fn new(exec: &'a mut ExecOptions<'w>) -> Result<BatchRunner<'a, 'w>, SearchFailure> {
+        let pool = rayon::ThreadPoolBuilder::new().num_threads(exec.jobs).build();
         let pool = pool.map_err(|error| SearchFailure::Threads(error.to_string()))?;
         Ok(BatchRunner {
             shard: None,
-            work,
+            exec,
             pool,
             batches: Vec::new(),
             time_check_count: 0,
@@ -178,22 +175,22 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
 
     /// Checks whether the time budget has run out, and counts the check. Once true, it stays true.
     pub(in crate::prove) fn poll_is_out_of_time(&mut self) -> bool {
-        if self.timed_out_at_check.is_none() && (self.work.over)() {
+        if self.timed_out_at_check.is_none() && (self.exec.over)() {
             self.timed_out_at_check = Some(self.time_check_count);
         }
         self.time_check_count += 1;
         self.timed_out_at_check.is_some()
     }
 
-    /// The number of time budget checks that passed before the budget ran out. The sequence of checks is deterministic,
-    /// so a verifier that stops at the same check gets the same result.
+    /// If the time budget has run out, how often it had been checked before that. The sequence of checks is
+    /// deterministic, so a verifier that stops at the same check gets the same result.
     pub(in crate::prove) const fn time_checks_before_timeout(&self) -> Option<u64> {
         self.timed_out_at_check
     }
 
     /// The threads, progress callback and cancellation flag of this search, for a nested search to use.
     pub(in crate::prove) const fn work_for_nested_search(&self) -> &ExecOptions<'w> {
-        self.work
+        self.exec
     }
 
     pub(in crate::prove) fn thread_count(&self) -> usize {
@@ -201,21 +198,21 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
     }
 
     pub(in crate::prove) fn stop_flag(&self) -> &'w AtomicBool {
-        self.work.stop
+        self.exec.stop
     }
 
-    /// The callback that returns whether the time budget has run out.
     pub(in crate::prove) fn timeout_callback(&self) -> &'w (dyn Fn() -> bool + Sync) {
-        self.work.over
+        self.exec.over
     }
 
-    /// Reports progress. If `total` is known, each item that `map_parallel` then finishes is reported too.
+    /// Calls the progress callback. If `total` is not 0, `map_parallel` then reports further progress after each item.
     pub(in crate::prove) fn report_progress(&self, stage_name: &str, done: u64, total: u64) {
-        let mut told = self.last_progress.lock().unwrap_or_else(PoisonError::into_inner);
-        // Keep the reported progress from decreasing: a fault injection that is also run in full is counted twice.
-        let done = if told.stage_name == stage_name && total > 0 { done.max(told.done) } else { done };
-        *told = ProgressState { stage_name: stage_name.to_owned(), done, total };
-        (self.work.progress)(stage_name, done, total);
+        let mut reported = self.last_progress.lock().unwrap_or_else(PoisonError::into_inner);
+        // Never report less progress than before. `map_parallel` may have counted ahead, because some fault injections
+        // are simulated twice.
+        let done = if reported.stage_name == stage_name && total > 0 { done.max(reported.done) } else { done };
+        *reported = ProgressState { stage_name: stage_name.to_owned(), done, total };
+        (self.exec.progress)(stage_name, done, total);
     }
 
     /// Applies `map_item` to all items in parallel, and returns the results in order.
@@ -224,28 +221,28 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         items: &[P],
         map_item: impl Fn(&P) -> R + Sync,
     ) -> Vec<R> {
-        let (told, progress) = (&self.last_progress, self.work.progress);
+        let (reported, progress) = (&self.last_progress, self.exec.progress);
         let counted = |piece: &P| {
             let result = map_item(piece);
-            ProgressState::report_item_done(told, progress);
+            ProgressState::report_item_done(reported, progress);
             result
         };
-        // Items can differ a hundredfold in duration, so hand them to threads one at a time.
+        // One item can take a hundred times as long as another, so hand the items to the threads one at a time.
         self.pool.install(|| items.par_iter().with_max_len(1).map(counted).collect::<Vec<_>>())
     }
 
     pub(in crate::prove) fn stored_variant_run(&self, name: &str) -> Option<RunMetrics> {
-        self.work.journal.known_run(name)
+        self.exec.journal.known_run(name)
     }
 
     pub(in crate::prove) fn store_variant_run(&mut self, name: &str, run: &RunMetrics) -> Result<(), SearchFailure> {
-        self.work.journal.keep_run(name, run).map_err(SearchFailure::Journal)
+        self.exec.journal.keep_run(name, run).map_err(SearchFailure::Journal)
     }
 
-    /// The error for a cancelled batch of runs. If the time limit caused it, also records the last time check before
-    /// the batch, so that verification of the stored results stops at the same point.
+    /// Returns `Over` if the batch was cancelled by the time limit, and `Stopped` otherwise. `Over` is recorded as if
+    /// the last time check had failed, so that verifying the certificate stops before the same batch.
     fn cancellation_error(&mut self) -> SearchFailure {
-        if !(self.work.over)() {
+        if !(self.exec.over)() {
             return SearchFailure::Stopped;
         }
         self.timed_out_at_check = self.timed_out_at_check.or(Some(self.time_check_count.saturating_sub(1)));
@@ -257,7 +254,7 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         &mut self,
         result: Result<T, SearchFailure>,
     ) -> Result<T, SearchFailure> {
-        if self.work.stop.load(Ordering::Relaxed) { Err(self.cancellation_error()) } else { result }
+        if self.exec.stop.load(Ordering::Relaxed) { Err(self.cancellation_error()) } else { result }
     }
 
     /// Whether an earlier check found the search's time budget exhausted. Does not count as a time budget check.
@@ -273,13 +270,13 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         runs: u64,
         run: impl FnOnce(&BatchRunner<'_, '_>) -> Result<BatchResult, SearchFailure>,
     ) -> Result<BatchResult, SearchFailure> {
-        if self.work.stop.load(Ordering::Relaxed) {
+        if self.exec.stop.load(Ordering::Relaxed) {
             return Err(self.cancellation_error());
         }
         if self.shard.is_some_and(|part| !part.shard_contains_batch(name)) {
             return Ok(BatchResult { tally: RunTotals { runs, ..RunTotals::default() }, ..BatchResult::default() });
         }
-        let journal = &self.work.journal;
+        let journal = &self.exec.journal;
         let known = journal.known(name).and_then(|tally| {
             let violations = journal.known_violations(name);
             let violations = violations.or_else(|| (!tally.may_have_violations()).then(Violations::default))?;
@@ -290,7 +287,7 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
             None => {
                 let ran = run(self);
                 let batch = self.fail_if_cancelled(ran)?;
-                self.work
+                self.exec
                     .journal
                     .keep_with_violations(name, &batch.tally, &batch.violations)
                     .map_err(SearchFailure::Journal)?;
@@ -301,6 +298,15 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         Ok(batch)
     }
 
+    /// Checks the time budget, and then runs or loads the batch. A batch of another shard counts as empty.
+    pub(in crate::prove) fn run_batch_if_time_left(
+        &mut self,
+        name: &str,
+        run: impl FnOnce(&BatchRunner<'_, '_>) -> Result<BatchResult, SearchFailure>,
+    ) -> Result<BatchResult, SearchFailure> {
+        if self.poll_is_out_of_time() { Err(SearchFailure::Over) } else { self.run_or_load_batch(name, 0, run) }
+    }
+
     /// The violations of the completed batches whose names `includes_batch` accepts.
     pub(in crate::prove) fn violations_of_batches(&self, includes_batch: impl Fn(&str) -> bool) -> Violations {
         let mut all = Violations::default();
@@ -309,7 +315,6 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
     }
 }
 
-/// Maps the error for an exhausted time budget to `None`.
 pub(in crate::prove) fn none_if_timed_out<T>(result: Result<T, SearchFailure>) -> Result<Option<T>, SearchFailure> {
     match result {
         Err(SearchFailure::Over) => Ok(None),
@@ -328,7 +333,7 @@ pub(in crate::prove) fn aggregate_runs(
     Ok(sum.into_batch_result())
 }
 
-/// Calls `run`, and converts a panic or simulator error to a `SearchFailure` with the seed and faults that reproduce it.
+/// Calls `run`. Converts a panic or simulator error to a `SearchFailure` with the seed and faults that reproduce it.
 pub(crate) fn catch_run_failure<R>(
     seed: u64,
     faults: impl Fn() -> Vec<FaultKeys>,
@@ -342,11 +347,36 @@ pub(crate) fn catch_run_failure<R>(
             let never_healthy = matches!(error, RunError::NeverHealthy(_));
             Err(broken(error.to_string(), never_healthy))
         }
-        Err(panic) => Err(broken(panic_message(&*panic), false)),
+        Err(panic) => Err(broken(panic_message(&*panic).unwrap_or("panic without a message").to_owned(), false)),
     }
 }
 
-fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {
-    let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
-    text.unwrap_or("panic without a message").to_owned()
+/// Like [`catch_run_failure`], for runs with [`ENUMERATED_SEED`] to which the search has added no fault.
+pub(in crate::prove) fn catch_enumerated_run_failure<R>(
+    run: impl FnOnce() -> Result<R, RunError>,
+) -> Result<R, SearchFailure> {
+    catch_run_failure(ENUMERATED_SEED, Vec::new, run)
+}
+
+/// Simulates a scenario with one seed, and reports any error or panic as a [`SearchFailure`].
+pub(in crate::prove) fn run_seed(
+    scenario: &Scenario,
+    seed: u64,
+    trace: bool,
+    stop: &AtomicBool,
+) -> Result<FinishedRun, SearchFailure> {
+    catch_run_failure(seed, Vec::new, || {
+        sim::run(scenario, seed, RunOptions { trace, ..RunOptions::cancellable(stop) })
+    })
+}
+
+/// Like [`run_seed`], but faster, because it collects only the requested `detail`.
+pub(in crate::prove) fn run_seed_with_detail(
+    scenario: &Scenario,
+    seed: u64,
+    detail: OutcomeDetailLevel,
+    stop: &AtomicBool,
+) -> Result<Outcome, SearchFailure> {
+    let run = || sim::run_with_detail_level(detail, scenario, seed, RunOptions::cancellable(stop));
+    Ok(catch_run_failure(seed, Vec::new, run)?.outcome)
 }

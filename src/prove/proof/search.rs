@@ -1,0 +1,151 @@
+//! The entry points of a proof (a search over seeds and faults). They run its stages, apply the scenario's assumed
+//! values to the verdict, and add causes and fixes.
+
+use std::sync::atomic::AtomicBool;
+
+use super::stages::{FaultAnalysisDepth, SearchMode, search_for_violation};
+use super::summary::verdicts_by_fault_count;
+use crate::prove::ask::ProveOptions;
+use crate::prove::assess::objective::with_objective_for;
+use crate::prove::explore::screening::FaultSampleScreening;
+use crate::prove::findings;
+use crate::prove::options::SearchOptions;
+use crate::prove::proof::flaws;
+use crate::prove::report::Proof;
+use crate::prove::review::{AssumptionReview, ProgressAndCancellation};
+use crate::prove::runs::batch::{ExecOptions, SearchFailure, catch_enumerated_run_failure};
+use crate::scenario::Scenario;
+use crate::sim::outcome::Verdict;
+use crate::sim::{self, RunError, RunOptions};
+
+pub use crate::prove::options::ENUMERATED_SEED;
+
+// The names of earlier releases.
+pub use self::SearchVersion as Course;
+
+/// The version of the procedure that searches seeds and faults; it sets the order and length of runs. It affects the
+/// digests in a stored result (a proof certificate), but not the verdict. Only the newest version is run. A certificate
+/// with another version is from an older simulation model, so its search is redone from scratch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SearchVersion {
+    /// Search version 1: all fault-free seeds run first, and every failing run is simulated to its end.
+    First = 1,
+    /// Search version 2: with `--fail-fast`, single faults are injected after only a few fault-free seeds. A run that
+    /// loses requests is stopped when its fault ends.
+    Second = 2,
+    /// Search version 3: like version 2, but a run ends when the cluster has recovered from all its faults.
+    Third = 3,
+}
+
+impl SearchVersion {
+    /// The version of the procedure for searching seeds and faults that new searches use.
+    pub const NEWEST: SearchVersion = SearchVersion::Third;
+}
+
+/// Searches seeds and faults for a run in which the upgrade plan violates an invariant.
+///
+/// # Errors
+/// Fails if a run cannot be completed.
+pub fn prove(scenario: &Scenario, options: &ProveOptions, exec: &mut ExecOptions<'_>) -> Result<Proof, SearchFailure> {
+    prove_within(scenario, options, SearchOptions::default(), exec)
+}
+
+/// Searches seeds and faults like [`prove`], with options for coverage, early termination and sharding.
+///
+/// # Errors
+/// Fails if a run cannot be completed.
+pub fn prove_within(
+    scenario: &Scenario,
+    options: &ProveOptions,
+    search_options: SearchOptions,
+    exec: &mut ExecOptions<'_>,
+) -> Result<Proof, SearchFailure> {
+    prove_with_screening(scenario, options, search_options, FaultSampleScreening::Disabled, exec)
+}
+
+/// Searches seeds and faults like [`prove_within`]. If `screening` allows it, a large cluster is first tested with a
+/// sample of single faults, and the search ends if one of them makes the upgrade fail.
+pub(crate) fn prove_with_screening(
+    scenario: &Scenario,
+    options: &ProveOptions,
+    search_options: SearchOptions,
+    screening: FaultSampleScreening,
+    exec: &mut ExecOptions<'_>,
+) -> Result<Proof, SearchFailure> {
+    let mode = SearchMode { options: search_options, screening, depth: FaultAnalysisDepth::Fixes };
+    prove_in_mode(scenario, options, mode, exec)
+}
+
+/// Searches seeds and faults like [`prove`], with the same verdict, but builds no counterexample.
+pub(crate) fn prove_without_counterexample(
+    scenario: &Scenario,
+    options: &ProveOptions,
+    exec: &mut ExecOptions<'_>,
+) -> Result<Proof, SearchFailure> {
+    prove_in_mode(scenario, options, SearchMode::to_depth(FaultAnalysisDepth::ClassifyHarm), exec)
+}
+
+/// Searches seeds and faults like [`prove`], with the coverage and the depth of analysis that `mode` selects.
+pub(in crate::prove) fn prove_in_mode(
+    scenario: &Scenario,
+    options: &ProveOptions,
+    mode: SearchMode,
+    exec: &mut ExecOptions<'_>,
+) -> Result<Proof, SearchFailure> {
+    let (stop, over) = (exec.stop, exec.over);
+    let without_faults = |scenario: &Scenario| with_objective_for(scenario, options, 0, &[]);
+    let review = review_assumptions_even_if_out_of_time(stop, over, |stop| {
+        AssumptionReview::new(&without_faults(scenario), ENUMERATED_SEED, stop)
+    })?;
+    let effective = review.scenario_to_simulate(scenario);
+    let mut proof = search_for_violation(&effective, options, mode, exec)?;
+    // A shard runs only part of the search and has no verdict, so there is nothing to test the assumed values against.
+    if mode.options.part.is_some() {
+        return Ok(proof);
+    }
+    let simulated = proof.verdict;
+    proof.caveats = review_assumptions_even_if_out_of_time(stop, over, |stop| {
+        review.caveats(&without_faults(&effective), simulated, ProgressAndCancellation::new(stop, exec.progress))
+    })?;
+    proof.existing_problems = sim::pre_upgrade_problems(&effective, ENUMERATED_SEED);
+    proof.verdict = proof.caveats.caveat_adjusted_verdict(simulated);
+    if let (Verdict::Holds, Some(objection)) = (simulated, proof.caveats.objection()) {
+        proof.finding = objection;
+    }
+    proof.levels = verdicts_by_fault_count(&proof);
+    if let Some(witness) = proof.stages.first().and_then(|stage| stage.tally.first.as_ref()) {
+        proof.findings = review_assumptions_even_if_out_of_time(stop, over, |stop| {
+            let (held, run_options) = (without_faults(&effective), RunOptions { stop, ..RunOptions::default() });
+            let mut finished = sim::run(&held, witness.seed, run_options)?;
+            findings::add_findings(&mut finished, &held, scenario, run_options)?;
+            Ok(finished.outcome.findings)
+        })?;
+    }
+    proof.risks.add_workload_locations(scenario);
+    let found = &mut proof.risks.flaws;
+    let problems = review_assumptions_even_if_out_of_time(stop, over, |stop| {
+        flaws::diagnose_each_fault_harm(&effective, options, found, stop)
+    })?;
+    let is_cut_short = mode.options.fail_fast || proof.stopped_after_screening || proof.over_after.is_some();
+    let tests_fixes = mode.depth == FaultAnalysisDepth::Fixes && !is_cut_short;
+    match flaws::add_causes_and_fixes(&effective, options, found, &problems, tests_fixes.then_some(&*exec)) {
+        Err(SearchFailure::Stopped) if over() => {
+            flaws::add_causes_and_fixes(&effective, options, found, &problems, None)?
+        }
+        explained => explained?,
+    }
+    Ok(proof)
+}
+
+/// Calls `run` with the cancellation flag. If the time budget cancels it, calls `run` again without the flag. These few
+/// final runs must always finish, so that `rollproof verify` reaches the same verdict.
+fn review_assumptions_even_if_out_of_time<T>(
+    stop: &AtomicBool,
+    is_out_of_time: &dyn Fn() -> bool,
+    run: impl Fn(Option<&AtomicBool>) -> Result<T, RunError>,
+) -> Result<T, SearchFailure> {
+    match catch_enumerated_run_failure(|| run(Some(stop))) {
+        Err(SearchFailure::Stopped) if is_out_of_time() => catch_enumerated_run_failure(|| run(None)),
+        result => result,
+    }
+}
