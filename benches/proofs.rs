@@ -8,8 +8,8 @@ use rollproof::scenario::shipped;
 use timing::Row;
 
 const BENCHMARK_CASES: [Row; 8] = [
-    ("book-ch18, one fault", "prove", book_chapter_18_scenario_toml),
-    ("book-ch18, pairs of core", "prove --faults 2 --kinds core --laws completion", book_chapter_18_scenario_toml),
+    ("book-ch18, one fault", "prove", reference_scenario_toml),
+    ("book-ch18, pairs of core", "prove --faults 2 --kinds core --laws completion", reference_scenario_toml),
     ("10 nodes, 12 apps, one fault", "prove", || managed_cluster_toml(10, 12, 6)),
     ("30 nodes, 40 apps, first refutation", "prove --fail-fast", || managed_cluster_toml(30, 40, 11)),
     ("30 nodes, 40 apps, one fault", "prove", || managed_cluster_toml(30, 40, 11)),
@@ -22,7 +22,7 @@ fn main() -> std::io::Result<()> {
     timing::run(&BENCHMARK_CASES, "plan.toml")
 }
 
-fn book_chapter_18_scenario_toml() -> String {
+fn reference_scenario_toml() -> String {
     shipped::find("book-ch18").expect("it is shipped").text.to_owned()
 }
 

@@ -17,26 +17,27 @@ use rollproof::sim::{self, RunOptions};
 use rollproof::strategy::CATALOG;
 
 /// Number of seeds in the parallel benchmark of one scenario: a tenth of the 10,000 that the performance target names.
-const SEEDS_PER_SWEEP: u64 = 1_000;
+const SEEDS_PER_PARALLEL_BENCHMARK: u64 = 1_000;
 
 fn main() {
     let book = load_scenario("book-ch18");
     bench_runs_with_new_seeds("run/book-ch18", &book);
     for jobs in [1, 2] {
-        let sweep = || sim::sweep(black_box(&book), 1..1 + SEEDS_PER_SWEEP, jobs).map(|sweep| sweep.digest);
-        time(&format!("sweep/book-ch18/{SEEDS_PER_SWEEP} seeds/{jobs} threads"), sweep);
+        let sweep =
+            || sim::sweep(black_box(&book), 1..1 + SEEDS_PER_PARALLEL_BENCHMARK, jobs).map(|sweep| sweep.digest);
+        time(&format!("sweep/book-ch18/{SEEDS_PER_PARALLEL_BENCHMARK} seeds/{jobs} threads"), sweep);
     }
     // Performance target: with any strategy, one run of `book-ch18` takes at most 3 ms on one core.
     for name in CATALOG.iter().map(|strategy| strategy.entry.name).filter(|name| !["plan", "runbook"].contains(name)) {
         bench_runs_with_new_seeds(&format!("strategy/{name}"), &load_with_strategy("book-ch18", Some(name)));
     }
     bench_runs_with_new_seeds("run/roll-500", &load_scenario("perf/roll-500"));
-    bench_last_shell_command(book);
+    bench_interactive_shell_response(book);
 }
 
 /// Times `rollproof shell`, which should answer within 50 ms. It simulates the whole session again for each command, so
 /// the worst case is the last command of a complete upgrade.
-fn bench_last_shell_command(cluster: Scenario) {
+fn bench_interactive_shell_response(cluster: Scenario) {
     let stop = AtomicBool::new(false);
     let mut session = Session::new(cluster, 1);
     let loaded = session.load("book-ch18.sh", include_str!("../scenarios/runbooks/book-ch18.sh"), &stop);

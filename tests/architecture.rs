@@ -68,7 +68,7 @@ fn layer_of(package: &str) -> Option<usize> {
 }
 
 /// The first segment of each path that follows `prefix` in the code, including the paths in a `{...}` group.
-fn path_segments_after(prefix: &str, text: &str) -> BTreeSet<String> {
+fn module_names_after_prefix(prefix: &str, text: &str) -> BTreeSet<String> {
     let code: Vec<&str> = text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
     let code = code.join("\n");
     let first = |path: &str| path.trim_start().chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect();
@@ -91,9 +91,9 @@ fn path_segments_after(prefix: &str, text: &str) -> BTreeSet<String> {
 }
 
 #[test]
-fn the_scanner_sees_grouped_imports_and_code_after_a_test_declaration() {
+fn import_scanner_finds_grouped_imports_and_code_after_a_test_module_declaration() {
     let code = "use crate::{\n    base::{Id, Span},\n    sim,\n};\n// crate::cli\nfn f() { crate::prove::g(a, b) }";
-    assert!(path_segments_after("crate::", code).iter().eq(["base", "prove", "sim"]));
+    assert!(module_names_after_prefix("crate::", code).iter().eq(["base", "prove", "sim"]));
     let product = "mod a;\n#[cfg(test)]\nmod tests;\nfn f() {}";
     assert_eq!(without_inline_test_module(&format!("{product}\n#[cfg(test)]\nmod more {{\n}}")), product);
     let all = [(PathBuf::from("a/mod.rs"), product.to_owned())];
@@ -120,7 +120,9 @@ fn modules_import_only_lower_layers() {
     for (path, text) in read_source_files() {
         let package = top_level_module(&path);
         let Some(floor) = layer_of(&package) else { continue };
-        for imported in path_segments_after("crate::", &text).union(&path_segments_after("rollproof::", &text)) {
+        for imported in
+            module_names_after_prefix("crate::", &text).union(&module_names_after_prefix("rollproof::", &text))
+        {
             // The exported `ids!` macro is defined in the module `base`. Any other name after `crate::` that is not a
             // module is a re-export, and counts as the module `api`.
             let imported = if imported == "ids" { "base" } else { imported };
@@ -139,7 +141,7 @@ fn no_component_imports_another() {
     for (path, text) in read_source_files() {
         let Ok(inside) = path.strip_prefix("world/components") else { continue };
         let own = top_level_module(inside);
-        for named in path_segments_after("components::", &text) {
+        for named in module_names_after_prefix("components::", &text) {
             if named != own {
                 wrong.push(format!("{}: names components::{named}", path.display()));
             }

@@ -78,11 +78,11 @@ pub fn apps(name: &str) -> BoxedStrategy<App> {
     let replicas = prop_oneof![6 => 2..=3_u32, 1 => Just(1)];
     (
         replicas,
-        any_has_readiness_probe(),
+        readiness_probe_flag_strategy(),
         prestop_and_grace_period_strategy(),
         sigterm_behaviors(),
         pdb_choices(),
-        traffic_and_latency(),
+        traffic_and_latency_strategy(),
     )
         .prop_map(move |(replicas, ready, ending, on_sigterm, budget, (users, latency))| {
             let app = app.clone().replicas(replicas).on_sigterm(on_sigterm).traffic(users);
@@ -101,7 +101,7 @@ pub fn apps(name: &str) -> BoxedStrategy<App> {
         .boxed()
 }
 
-fn any_has_readiness_probe() -> BoxedStrategy<bool> {
+fn readiness_probe_flag_strategy() -> BoxedStrategy<bool> {
     prop_oneof![6 => Just(true), 1 => Just(false)].boxed()
 }
 
@@ -141,7 +141,7 @@ fn pdb_choices() -> BoxedStrategy<PdbChoice> {
 }
 
 /// Generates a group of clients and the workload's response latency.
-fn traffic_and_latency() -> BoxedStrategy<(Traffic, Option<&'static str>)> {
+fn traffic_and_latency_strategy() -> BoxedStrategy<(Traffic, Option<&'static str>)> {
     let connections = prop_oneof![3 => Just("new"), 2 => Just("kept-alive")];
     let latency = prop_oneof![2 => Just(None), 1 => Just(Some("4s"))];
     (connections, latency, 10..=50_u32)

@@ -3,7 +3,7 @@
 use std::sync::atomic::AtomicBool;
 
 use crate::prove::compare::{RiskOptions, compare_risks};
-use crate::prove::{self, ExecOptions, FaultSampleScreening, NoJournal, SearchFailure, SearchOptions};
+use crate::prove::{self, ExecOptions, NoJournal, SampleFaultsBeforeFullSearch, SearchFailure, SearchOptions};
 use crate::scenario::grid::Grid;
 use crate::sim::{FinishedRun, RunOptions};
 use crate::{Advice, AdviseOptions, Comparison, Invariant, Outcome, Proof, ProveOptions, RunError, Scenario, Variant};
@@ -45,14 +45,14 @@ impl Scenario {
     /// # Errors
     /// Fails if the cluster never became healthy, or because of a simulator bug.
     pub fn run(&self, seed: u64) -> Result<Outcome, RunError> {
-        self.run_with_observers(seed, RunOptions::default(), &|_, _, _| {}).map(|finished| finished.outcome)
+        self.run_with_options_and_progress(seed, RunOptions::default(), &|_, _, _| {}).map(|finished| finished.outcome)
     }
 
     /// Simulates one seed like [`Scenario::run`], with optional tracing and cancellation.
     ///
     /// If the scenario was imported from manifests, extra runs test whether the values that the importer assumed affect
     /// the verdict. `on_stage_progress` is called before each extra run.
-    pub(crate) fn run_with_observers(
+    pub(crate) fn run_with_options_and_progress(
         &self,
         seed: u64,
         run_options: RunOptions<'_>,
@@ -76,11 +76,11 @@ impl Scenario {
     /// # Errors
     /// Fails if `options.keep` names a key that the scenario does not have, or if a run could not be completed.
     pub fn advise(&self, options: &AdviseOptions) -> Result<Advice, SearchError> {
-        with_default_exec_options(|exec_options| self.advise_with_exec_options(options, exec_options))
+        run_without_progress_or_cancel(|exec_options| self.advise_with_progress_and_cancel(options, exec_options))
     }
 
     /// Searches for fixes, like [`Scenario::advise`], with the caller's threads, progress display and time budget.
-    pub(crate) fn advise_with_exec_options(
+    pub(crate) fn advise_with_progress_and_cancel(
         &self,
         options: &AdviseOptions,
         exec_options: &mut ExecOptions<'_>,
@@ -115,27 +115,27 @@ impl Scenario {
     /// # Errors
     /// Fails if `options` is invalid, or if a run could not be completed.
     pub fn prove(&self, options: &ProveOptions) -> Result<Proof, SearchError> {
-        with_default_exec_options(|exec_options| {
-            self.prove_with_exec_options(
+        run_without_progress_or_cancel(|exec_options| {
+            self.prove_with_progress_and_cancel(
                 options,
                 SearchOptions::default(),
-                FaultSampleScreening::Disabled,
+                SampleFaultsBeforeFullSearch::Disabled,
                 exec_options,
             )
         })
     }
 
     /// Searches seeds and faults for a violation, like [`Scenario::prove`], with the caller's search and run options.
-    pub(crate) fn prove_with_exec_options(
+    pub(crate) fn prove_with_progress_and_cancel(
         &self,
         options: &ProveOptions,
         search_mode: SearchOptions,
-        screening: FaultSampleScreening,
+        screening: SampleFaultsBeforeFullSearch,
         exec_options: &mut ExecOptions<'_>,
     ) -> Result<Proof, SearchError> {
         match options.mistake() {
             Some(mistake) => Err(SearchError::Mistaken(mistake)),
-            None => Ok(prove::prove_with_screening(self, options, search_mode, screening, exec_options)?),
+            None => Ok(prove::prove_with_optional_fault_sample(self, options, search_mode, screening, exec_options)?),
         }
     }
 
@@ -159,14 +159,14 @@ impl Scenario {
     /// # Errors
     /// Fails if there are no variants or no seeds, if `confidence` is out of range, or if a run could not be completed.
     pub fn compare(&self, variants: &[Variant], seeds: u64, confidence: f64) -> Result<Comparison, SearchError> {
-        with_default_exec_options(|exec_options| {
-            self.compare_with_exec_options(variants, &Grid::default(), seeds, confidence, None, exec_options)
+        run_without_progress_or_cancel(|exec_options| {
+            self.compare_with_progress_and_cancel(variants, &Grid::default(), seeds, confidence, None, exec_options)
         })
     }
 
     /// Ranks scenario variants like [`Scenario::compare`], but uses the caller's thread count, progress callback and
     /// saved runs. If `risk` is set, the ranking also counts the chance that one injected fault harms each variant.
-    pub(crate) fn compare_with_exec_options(
+    pub(crate) fn compare_with_progress_and_cancel(
         &self,
         variants: &[Variant],
         grid: &Grid,
@@ -185,7 +185,7 @@ impl Scenario {
 }
 
 /// Calls `operation` with default options: all CPU cores, and no progress reporting, cancellation or saved runs.
-pub(super) fn with_default_exec_options<T>(operation: impl FnOnce(&mut ExecOptions<'_>) -> T) -> T {
+pub(super) fn run_without_progress_or_cancel<T>(operation: impl FnOnce(&mut ExecOptions<'_>) -> T) -> T {
     let stop = AtomicBool::new(false);
     operation(&mut ExecOptions {
         jobs: 0,

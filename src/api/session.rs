@@ -134,7 +134,7 @@ impl Session {
             let mut longer = format!("{text}{}", &input[statement]);
             let mut trial = self.simulate_runbook(RUNBOOK_NAME_IN_ERRORS, &longer, stop)?;
             for _ in 0..MAX_TIMEOUT_FLAGS_PER_STATEMENT {
-                let Some((at, flag)) = trial.timeout_flag_offset_and_name() else { break };
+                let Some((at, flag)) = trial.where_to_insert_timeout_flag() else { break };
                 longer.insert_str(at, &format!(" {flag}={}", Session::TIMEOUT));
                 (trial, timed_out) = (self.simulate_runbook(RUNBOOK_NAME_IN_ERRORS, &longer, stop)?, true);
             }
@@ -212,7 +212,7 @@ impl SimulatedRunbook {
 
     /// If the last command would wait forever, returns the byte offset in the runbook at which to insert its timeout
     /// flag, and the flag's name.
-    fn timeout_flag_offset_and_name(&self) -> Option<(usize, &'static str)> {
+    fn where_to_insert_timeout_flag(&self) -> Option<(usize, &'static str)> {
         let step = self.runbook_step_of(self.upgrade.commands.last().filter(|last| last.exit_code.is_none())?)?;
         Some((step.end_offset, step.action.timeout_flag()?))
     }

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use super::operations::with_default_exec_options;
+use super::operations::run_without_progress_or_cancel;
 use crate::prove::certificate::{UnusableCertificate, Verifier};
 use crate::prove::{ExecOptions, NoJournal, SearchFailure};
 use crate::scenario::Extensions;
@@ -67,8 +67,8 @@ impl CertificateFile {
     pub fn verify_with(&self, own: &Extensions) -> Result<Verification, SearchError> {
         let (scenario, options) =
             self.recorded_scenario_and_options(own).map_err(|why| SearchError::Mistaken(why.0))?;
-        Ok(with_default_exec_options(|exec_options| {
-            self.verify_with_exec_options(&scenario, &options, 1, exec_options)
+        Ok(run_without_progress_or_cancel(|exec_options| {
+            self.verify_with_progress_and_cancel(&scenario, &options, 1, exec_options)
         })?)
     }
 
@@ -90,7 +90,7 @@ impl CertificateFile {
     ///
     /// `scenario` and `options` come from [`Self::recorded_scenario_and_options`]. The saved runs and the time budget
     /// in `exec_options` are ignored.
-    pub(crate) fn verify_with_exec_options(
+    pub(crate) fn verify_with_progress_and_cancel(
         &self,
         scenario: &Scenario,
         options: &ProveOptions,

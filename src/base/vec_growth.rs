@@ -9,12 +9,12 @@ use std::ops::Range;
 /// that does.
 const FAST_GROWTH_VEC_LEN_RANGE: Range<usize> = 1 << 10..1 << 20;
 const FAST_VEC_GROWTH_FACTOR: usize = 32;
-const SHORT_VEC_GROWTH_ITEMS: usize = 8;
+const SHORT_VEC_CAPACITY_INCREMENT: usize = 8;
 
 #[inline]
 pub(crate) fn push_growing_in_large_steps<T>(items: &mut Vec<T>, item: T) {
     if items.len() == items.capacity() {
-        items.reserve(vec_capacity_growth_for_len(items.len()));
+        items.reserve(additional_capacity_for_full_vec(items.len()));
     }
     items.push(item);
 }
@@ -23,7 +23,7 @@ pub(crate) fn push_growing_in_large_steps<T>(items: &mut Vec<T>, item: T) {
 #[inline]
 pub(crate) fn push_to_bounded_queue<T>(items: &mut VecDeque<T>, max_len: usize, item: T) {
     if items.len() == items.capacity() {
-        items.reserve(vec_capacity_growth_for_len(items.len()).min(max_len - items.len()));
+        items.reserve(additional_capacity_for_full_vec(items.len()).min(max_len - items.len()));
     }
     items.push_back(item);
 }
@@ -32,16 +32,16 @@ pub(crate) fn push_to_bounded_queue<T>(items: &mut VecDeque<T>, max_len: usize, 
 #[inline]
 pub(crate) fn push_growing_in_small_steps<T>(items: &mut Vec<T>, item: T) {
     if items.len() == items.capacity() {
-        items.reserve_exact(SHORT_VEC_GROWTH_ITEMS);
+        items.reserve_exact(SHORT_VEC_CAPACITY_INCREMENT);
     }
     items.push(item);
 }
 
 #[cold]
-fn vec_capacity_growth_for_len(len: usize) -> usize {
+fn additional_capacity_for_full_vec(len: usize) -> usize {
     if FAST_GROWTH_VEC_LEN_RANGE.contains(&len) {
         FAST_GROWTH_VEC_LEN_RANGE.end.min(len * FAST_VEC_GROWTH_FACTOR) - len
     } else {
-        2 * SHORT_VEC_GROWTH_ITEMS
+        2 * SHORT_VEC_CAPACITY_INCREMENT
     }
 }

@@ -267,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn failed_self_check_exits_70_and_never_healthy_cluster_exits_2() {
+    fn simulator_bug_exits_70_and_a_cluster_that_never_becomes_healthy_exits_2() {
         let broken = |never_healthy| {
             let faults = vec![vec![("kind".to_owned(), "\"api-cut\"".to_owned())]];
             search_error_to_failure(SearchFailure::Broken {

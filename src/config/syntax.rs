@@ -85,7 +85,7 @@ impl SyntaxErrors {
     }
 
     /// Returns whether an error that breaks the document's structure starts within `range`.
-    pub(super) fn has_structural_error_in(&self, range: &Range<usize>) -> bool {
+    pub(super) fn has_structural_syntax_error_in(&self, range: &Range<usize>) -> bool {
         let next = self.errors.partition_point(|error| error.range.start < range.start);
         let within = self.errors[next..].iter().take_while(|error| error.range.start < range.end);
         within.take(MAX_ERRORS_PER_TOML_ARRAY).any(|error| error.breaks_structure)

@@ -220,12 +220,12 @@ mod tests {
     use crate::base::Name;
     use crate::engine::{Draws, normal};
 
-    const SAMPLES_PER_DIST: u64 = 40_000;
+    const SAMPLES_PER_DISTRIBUTION: u64 = 40_000;
 
     fn histogram_of_samples(sample: impl Fn(&mut Draw) -> u64) -> BTreeMap<u64, f64> {
         let draws = Draws::new(11, 1);
         let mut seen = BTreeMap::new();
-        for i in 0..SAMPLES_PER_DIST {
+        for i in 0..SAMPLES_PER_DISTRIBUTION {
             *seen.entry(sample(&mut draws.at(0, Name(1), i))).or_insert(0.0) += 1.0;
         }
         seen
@@ -257,7 +257,7 @@ mod tests {
     ) {
         let seen = histogram_of_samples(sample);
         assert!(seen.keys().all(|k| range.contains(k)), "{label}: outside of {range:?}");
-        let mass = |k: u64| SAMPLES_PER_DIST as f64 * libm::exp(log_pmf(k as f64));
+        let mass = |k: u64| SAMPLES_PER_DISTRIBUTION as f64 * libm::exp(log_pmf(k as f64));
         assert_passes_chi_square(label, range.map(|k| (seen.get(&k).copied().unwrap_or(0.0), mass(k))), 1.0);
     }
 
@@ -328,7 +328,7 @@ mod tests {
             });
             assert_passes_chi_square(
                 what,
-                (0..100).map(|cell| (seen.get(&cell).copied().unwrap_or(0.0), SAMPLES_PER_DIST as f64 / 100.0)),
+                (0..100).map(|cell| (seen.get(&cell).copied().unwrap_or(0.0), SAMPLES_PER_DISTRIBUTION as f64 / 100.0)),
                 1.0,
             );
         }
@@ -339,7 +339,7 @@ mod tests {
         let mut generator = ChaCha8Rng::seed_from_u64(4);
         let mut against = |what: &str, ours: BTreeMap<u64, f64>, theirs: &mut dyn FnMut(&mut ChaCha8Rng) -> u64| {
             let mut seen: BTreeMap<u64, (f64, f64)> = ours.into_iter().map(|(k, n)| (k, (n, 0.0))).collect();
-            (0..SAMPLES_PER_DIST).for_each(|_| seen.entry(theirs(&mut generator)).or_default().1 += 1.0);
+            (0..SAMPLES_PER_DISTRIBUTION).for_each(|_| seen.entry(theirs(&mut generator)).or_default().1 += 1.0);
             // Chi-square test of two histograms: compare each count with the mean of both. Its deviation from that mean
             // has half the count's variance, hence the factor 0.5.
             assert_passes_chi_square(what, seen.values().map(|(one, other)| (*one, (one + other) / 2.0)), 0.5);

@@ -145,7 +145,7 @@ impl<E: Copy> Queue<E> {
     /// Schedules an event as if it had been pushed when the [`pushed`](Queue::pushed) count was `earlier_push_count`,
     /// so that it fires before events with the same time that were pushed later. No event earlier than `at` may be
     /// pending or be pushed afterwards.
-    pub(crate) fn push_backdated(&mut self, earlier_push_count: u64, at: Time, event: E) {
+    pub(crate) fn push_with_earlier_sequence_number(&mut self, earlier_push_count: u64, at: Time, event: E) {
         debug_assert!(
             self.next_time().is_none_or(|next| next >= at),
             "cannot advance to {at:?} while an earlier event is pending"
@@ -168,7 +168,7 @@ impl<E: Copy> Queue<E> {
             if self.len == 0 {
                 return None;
             }
-            self.refill_sorted_list_from_ladder();
+            self.refill_sorted_list_from_buckets();
         }
         let entry = self.earliest[self.earliest_head];
         self.earliest_head += 1;
@@ -188,7 +188,7 @@ impl<E: Copy> Queue<E> {
         }
         // Look up the earliest time in the buckets without moving their events to the sorted list: until the next pop,
         // the caller may still push an earlier event.
-        let earliest_time = self.earliest_ladder_time();
+        let earliest_time = self.earliest_time_in_buckets();
         self.ladder_min_time = Some(earliest_time);
         Some(Time::from_nanos(earliest_time))
     }
@@ -216,7 +216,7 @@ impl<E: Copy> Queue<E> {
             self.earliest_head = 0;
         }
         match self.earliest.last() {
-            Some(last) if last.time > entry.time => self.insert_near_front(entry),
+            Some(last) if last.time > entry.time => self.insert_near_front_of_sorted_list(entry),
             _ => {
                 self.discard_popped_entries();
                 self.earliest.push(entry);
@@ -225,10 +225,10 @@ impl<E: Copy> Queue<E> {
     }
 
     #[inline]
-    fn insert_near_front(&mut self, entry: QueuedEvent<E>) {
+    fn insert_near_front_of_sorted_list(&mut self, entry: QueuedEvent<E>) {
         let near = (self.earliest_head + MAX_ENTRIES_SHIFTED_ON_FAST_INSERT).min(self.earliest.len() - 1);
         if self.earliest_head == 0 || self.earliest[near].time <= entry.time {
-            return self.insert_or_spill_to_ladder(entry);
+            return self.insert_after_shortening_sorted_list(entry);
         }
         // Most new events are due before almost all pending ones. So make space by shifting the few earlier events back
         // by one, into the slot of the last popped event.
@@ -241,9 +241,9 @@ impl<E: Copy> Queue<E> {
         self.earliest[place] = entry;
     }
 
-    fn insert_or_spill_to_ladder(&mut self, entry: QueuedEvent<E>) {
+    fn insert_after_shortening_sorted_list(&mut self, entry: QueuedEvent<E>) {
         if self.earliest.len() - self.earliest_head > MAX_SORTED_EVENT_LIST_LEN {
-            self.spill_sorted_list_to_ladder(entry.time);
+            self.move_later_events_to_buckets(entry.time);
             // Shortening the sorted list lowered `earliest_max_time`, so the new event may now belong in a bucket.
             return if entry.time > self.earliest_max_time {
                 self.insert_into_ladder(entry)
@@ -280,7 +280,7 @@ impl<E: Copy> Queue<E> {
 
     /// Shortens the sorted list before an insertion at `time`: lowers `earliest_max_time` and moves the later entries
     /// into the ladder queue's buckets. Entries with equal times stay together.
-    fn spill_sorted_list_to_ladder(&mut self, time: u64) {
+    fn move_later_events_to_buckets(&mut self, time: u64) {
         let first = self.earliest[self.earliest_head].time;
         let middle = self.earliest[self.earliest_head + MAX_QUEUE_BUCKET_LEN_TO_SORT].time;
         self.earliest_max_time = if middle > first {
@@ -327,7 +327,7 @@ impl<E: Copy> Queue<E> {
     }
 
     /// Returns the time of the earliest event in the queue's buckets. At least one bucket must hold events.
-    fn earliest_ladder_time(&self) -> u64 {
+    fn earliest_time_in_buckets(&self) -> u64 {
         let (level, digit) = self.earliest_bucket_position();
         let bucket = &self.levels[level as usize].buckets[digit];
         self.ladder_min_time.unwrap_or_else(|| earliest_time(bucket))
@@ -354,7 +354,7 @@ impl<E: Copy> Queue<E> {
 
     /// Refills the empty sorted list with the events of the earliest bucket. Some bucket must hold events.
     #[inline(never)]
-    fn refill_sorted_list_from_ladder(&mut self) {
+    fn refill_sorted_list_from_buckets(&mut self) {
         self.earliest_head = 0;
         self.earliest.clear();
         if self.earliest.capacity() > MAX_EMPTY_QUEUE_BUCKET_CAPACITY {
@@ -610,13 +610,13 @@ mod tests {
     }
 
     #[test]
-    fn a_backdated_event_pops_as_if_it_had_been_pushed_earlier() {
+    fn an_event_pushed_with_an_earlier_sequence_number_pops_before_simultaneous_events() {
         let (mut queue, at) = (Queue::new(), Time::from_nanos(5));
         queue.push(at, 'a');
         let pushed = queue.pushed();
         queue.push(Time::from_nanos(6), 'd');
         queue.push(at, 'c');
-        queue.push_backdated(pushed, at, 'b');
+        queue.push_with_earlier_sequence_number(pushed, at, 'b');
         assert_eq!(std::iter::from_fn(|| queue.pop()).map(|popped| popped.event).collect::<String>(), "abcd");
     }
 }

@@ -7,7 +7,7 @@ use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::world::components::cloud::CloudDisturbance;
 use crate::world::messages::disturbance::{Disturbance, InstanceDefect, LaunchProblem};
 
-pub(super) static QUOTA_REFUSED: FaultEntry = FaultEntry {
+pub(super) static CLOUD_QUOTA_EXHAUSTED: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "quota-refused",
         about: "The cloud account's quota is exhausted: no node group can launch an instance.",
@@ -27,10 +27,10 @@ pub(super) static QUOTA_REFUSED: FaultEntry = FaultEntry {
         source: "rollproof's estimate of how long a cloud quota stays exhausted: quota increases take hours, or one \
                  hour if an operator follows up",
     }),
-    strike: quota_refusal_fault,
+    strike: cloud_quota_exhausted_fault,
 };
 
-fn quota_refusal_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+fn cloud_quota_exhausted_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Account = victim else { return None };
     Some(instance_launch_failure_fault(LaunchProblem::Quota))
 }
@@ -64,7 +64,7 @@ fn zone_capacity_shortage_fault(_: &SettingValues, victim: ResolvedTarget) -> Op
     Some(instance_launch_failure_fault(LaunchProblem::Zone(zone)))
 }
 
-pub(super) static PROVISIONING_FAILURE: FaultEntry = FaultEntry {
+pub(super) static INSTANCE_PROVISIONING_FAILURE: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "provisioning-failure",
         about: "New instances of a node group fail to start, and the group retries with increasing back-off.",
@@ -82,10 +82,10 @@ pub(super) static PROVISIONING_FAILURE: FaultEntry = FaultEntry {
         source: "rollproof's estimate of how long provisioning keeps failing: the time that EKS and Karpenter allow a \
              node to register",
     }),
-    strike: provisioning_failure_fault,
+    strike: instance_provisioning_failure_fault,
 };
 
-fn provisioning_failure_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+fn instance_provisioning_failure_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Group(pool) = victim else { return None };
     Some(instance_launch_failure_fault(LaunchProblem::Group(pool)))
 }

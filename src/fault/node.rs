@@ -185,7 +185,7 @@ fn reboot_never_returns_fault(_: &SettingValues, victim: ResolvedTarget) -> Opti
     })
 }
 
-pub(super) static VOLUME_STUCK: FaultEntry = FaultEntry {
+pub(super) static VOLUME_DETACH_HANG: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "volume-stuck",
         about: "Detaching volumes from a node hangs, so the pods that use them cannot start on another node.",
@@ -206,10 +206,10 @@ pub(super) static VOLUME_STUCK: FaultEntry = FaultEntry {
         source: "rollproof's estimate of how long volumes stay stuck: the time for an operator to force-detach them at \
              the cloud provider",
     }),
-    strike: volume_stuck_fault,
+    strike: volume_detach_hang_fault,
 };
 
-fn volume_stuck_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+fn volume_detach_hang_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Node(node) = victim else { return None };
     let change = |hang| Disturbance::VolumesHang { node, hang };
     Some(FaultActions { disturbance: change(true), repair: Some(change(false)) })

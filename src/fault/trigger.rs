@@ -76,7 +76,7 @@ impl Trigger {
             });
         };
         let phase = parse_upgrade_phase(phase)?;
-        Ok(Trigger::Phase { unit: parse_upgrade_unit(unit, spec)?, phase, offset })
+        Ok(Trigger::Phase { unit: parse_upgrade_step_subject(unit, spec)?, phase, offset })
     }
 
     /// Returns the `[[fault]]` keys and values that describe this trigger.
@@ -117,7 +117,7 @@ fn parse_upgrade_phase(name: &str) -> Result<StepPhase, UnknownUpgradeStep> {
     })
 }
 
-fn parse_upgrade_unit(name: &str, spec: &Spec) -> Result<UpgradeUnitRef, UnknownUpgradeStep> {
+fn parse_upgrade_step_subject(name: &str, spec: &Spec) -> Result<UpgradeUnitRef, UnknownUpgradeStep> {
     let pool_named = |name: &str| spec.pools.iter().position(|pool| pool.name == name).map(PoolId::from_index);
     let whole = match name {
         "masters" => Some(UpgradeUnitRef::Masters),

@@ -6,7 +6,7 @@ use crate::base::Span;
 use crate::config::{CatalogEntry, SettingValues};
 use crate::world::messages::disturbance::Disturbance;
 
-pub(super) static ORCHESTRATOR_CRASH: FaultEntry = FaultEntry {
+pub(super) static UPGRADE_TOOL_CRASH: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "orchestrator-crash",
         about: "The upgrade tool crashes in the middle of the upgrade and is restarted.",
@@ -29,15 +29,15 @@ pub(super) static ORCHESTRATOR_CRASH: FaultEntry = FaultEntry {
         source: "rollproof's estimate of how long a crashed upgrade tool stays down: the time for an operator to \
                  notice, or for a controller pod to be rescheduled",
     }),
-    strike: orchestrator_crash_fault,
+    strike: upgrade_tool_crash_fault,
 };
 
-fn orchestrator_crash_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+fn upgrade_tool_crash_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Plan = victim else { return None };
     Some(FaultActions { disturbance: Disturbance::StopPlan, repair: Some(Disturbance::StartPlan) })
 }
 
-pub(super) static FALSE_HEALTH_REPORT: FaultEntry = FaultEntry {
+pub(super) static CLUSTER_VALIDATION_FALSE_PASS: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "false-health",
         about: "The upgrade tool's cluster validation passes even though the cluster is unhealthy.",
@@ -53,10 +53,10 @@ pub(super) static FALSE_HEALTH_REPORT: FaultEntry = FaultEntry {
         default: Span::secs(8),
         source: "kops issue 9983: a node passed validation and failed it 10 s later",
     }),
-    strike: false_health_report_fault,
+    strike: cluster_validation_false_pass_fault,
 };
 
-fn false_health_report_fault(_values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+fn cluster_validation_false_pass_fault(_values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Api = victim else { return None };
     let [disturbance, mended] = [true, false].map(|false_health| Disturbance::Flatter { false_health });
     Some(FaultActions { disturbance, repair: Some(mended) })

@@ -173,19 +173,19 @@ fn metric_summary_and_verdict(sample: &MetricSamples, p_value: Option<f64>, corr
 }
 
 /// Sizes, in percent, of the central intervals of simulated values that measured values are checked against.
-const COVERAGE_INTERVAL_PERCENTS: [u32; 2] = [50, 90];
+const CENTRAL_INTERVAL_PERCENTS_TO_TEST: [u32; 2] = [50, 90];
 
 /// Tests whether measured values fall in the central 50% and 90% intervals of the simulated values as often as
 /// expected: first over all metrics, then for each category of metric.
 fn all_interval_coverage_tests(samples: &[MetricSamples]) -> Vec<Coverage> {
     let mut found = Vec::new();
-    for percent in COVERAGE_INTERVAL_PERCENTS {
+    for percent in CENTRAL_INTERVAL_PERCENTS_TO_TEST {
         let share = Ratio::from_ppm(percent * 10_000);
-        found.extend(test_interval_coverage(samples, None, percent, share));
+        found.extend(compute_interval_coverage(samples, None, percent, share));
         found.extend(
             MetricCategory::ALL
                 .into_iter()
-                .filter_map(|aspect| test_interval_coverage(samples, Some(aspect), percent, share)),
+                .filter_map(|aspect| compute_interval_coverage(samples, Some(aspect), percent, share)),
         );
     }
     let p_values = found.iter().flat_map(|found| [found.p_few, found.p_many]).collect_vec();
@@ -196,7 +196,7 @@ fn all_interval_coverage_tests(samples: &[MetricSamples]) -> Vec<Coverage> {
     found
 }
 
-fn test_interval_coverage(
+fn compute_interval_coverage(
     samples: &[MetricSamples],
     aspect: Option<MetricCategory>,
     percent: u32,

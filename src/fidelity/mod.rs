@@ -167,7 +167,7 @@ fn experiment_setup_and_metrics(
     let experiment = CATALOG[place];
     let params = ParamReader::of(measurement);
     let mut plan = (experiment.build_plan)(&params, measurement);
-    plan.overrides.extend(experiments::version_overrides(&params));
+    plan.overrides.extend(experiments::k8s_and_etcd_version_overrides(&params));
     let unknown = params.unknown_key_errors();
     let rows = (experiment.measured_metrics)(measurement).map(|mut rows| {
         requests::drop_stale_conntrack_metrics(measurement, &mut rows);
@@ -198,7 +198,7 @@ pub fn compare(
     let samples = simulate::simulate_experiments(cases, work)?;
     let flat = samples.iter().flatten().cloned().collect_vec();
     let judgement = simulate::thread_pool(work.jobs)?.install(|| judge::test_metrics(&flat));
-    let public_cases = if public { simulate::simulate_public_cases(work)? } else { Vec::new() };
+    let public_cases = if public { simulate::simulate_all_published_reports(work)? } else { Vec::new() };
     Ok(build_fidelity_report(cases, &samples, judgement, work.seeds, public_cases))
 }
 
@@ -216,7 +216,7 @@ fn pair_measured_and_simulated(
             names.push(row);
         }
     }
-    let act = longest_measured_step_secs(case);
+    let act = longest_measured_operation_secs(case);
     let names_version = case.measurements.iter().any(|line| line.params.contains_key("version"));
     let own = if names_version { case.experiment.fitted_on_1_36 } else { &[] };
     let fitted = case.experiment.fitted.iter().chain(own).collect_vec();
@@ -248,7 +248,7 @@ fn pair_measured_and_simulated(
 
 /// Returns the longest measured duration of the experiment's action (such as a drain) or of any of its steps. Ignores
 /// measurements from an overloaded host.
-fn longest_measured_step_secs(case: &ExperimentConfig) -> Option<f64> {
+fn longest_measured_operation_secs(case: &ExperimentConfig) -> Option<f64> {
     let judged = case.measurements.iter().zip(&case.measured_metrics).filter(|(line, _)| line.is_judged());
     let of_course = |row: &&row::Metric| row.aspect == row::MetricCategory::Course && row.unit == row::Unit::Seconds;
     row::most(judged.flat_map(|(_, rows)| rows.0.iter().filter(of_course).filter_map(|row| row.value)))
@@ -268,7 +268,7 @@ fn build_fidelity_report(
         let rows = figures.by_ref().take(samples.len()).collect_vec();
         for row in &rows {
             totals.add(row.verdict);
-            worst = worse_fitting_metric(worst, case, row);
+            worst = worse_of_two_mismatched_metrics(worst, case, row);
         }
         let experiment = case.experiment;
         if families.last().is_none_or(|family| family.name != experiment.name) {
@@ -334,7 +334,7 @@ fn repetition_from_measurement(measurement: &Measurement) -> Repetition {
 
 /// Returns the rank and description of the worse of two metrics: `worst` and `row`. A metric that differs from the
 /// measurements is worst, by smallest p-value. Next comes one whose simulated values vary too widely.
-fn worse_fitting_metric(
+fn worse_of_two_mismatched_metrics(
     worst: Option<(f64, String)>,
     case: &ExperimentConfig,
     row: &MetricResult,

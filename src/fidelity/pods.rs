@@ -57,7 +57,7 @@ pub(super) fn simulated_pod_times(trace: &Trace, action_time: Time) -> Vec<PodLi
 impl PodLifecycleTimes {
     /// Clears spurious startup times. A pod seen as bound and Ready at the same instant already existed, and the watch
     /// only reported it because of some other update.
-    pub(super) fn clear_startup_if_preexisting(mut self) -> PodLifecycleTimes {
+    pub(super) fn clear_startup_times_of_existing_pod(mut self) -> PodLifecycleTimes {
         if self.scheduled.is_some() && self.scheduled == self.ready {
             (self.scheduled, self.ready, self.ep_added) = (None, None, None);
         }

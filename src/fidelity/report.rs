@@ -163,7 +163,7 @@ pub struct MetricResult {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Coverage {
     /// The category of metrics tested, or `None` for all metrics.
-    #[serde(serialize_with = "serialize_category_or_all")]
+    #[serde(serialize_with = "serialize_metric_category_or_all")]
     pub aspect: Option<MetricCategory>,
     /// The share of the simulated values that the tested central interval contains, in percent.
     pub percent: u32,
@@ -186,7 +186,10 @@ pub struct Coverage {
     pub fits: bool,
 }
 
-fn serialize_category_or_all<S: Serializer>(aspect: &Option<MetricCategory>, serializer: S) -> Result<S::Ok, S::Error> {
+fn serialize_metric_category_or_all<S: Serializer>(
+    aspect: &Option<MetricCategory>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
     serializer.serialize_str(aspect.map_or("all", MetricCategory::name))
 }
 

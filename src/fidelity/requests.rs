@@ -88,7 +88,7 @@ pub(super) struct LostRequests {
 }
 
 impl LostRequests {
-    fn add(&mut self, count: u64, first: Option<f64>, last: Option<f64>) {
+    fn add_losses(&mut self, count: u64, first: Option<f64>, last: Option<f64>) {
         let pick = |held: Option<f64>, new: Option<f64>, of: fn(f64, f64) -> f64| match (held, new) {
             (Some(held), Some(new)) => Some(of(held, new)),
             (held, new) => held.or(new),
@@ -103,7 +103,7 @@ pub(super) fn append_measured_request_metrics(client_stats: &ClientRequestStats,
     let mut lost = BTreeMap::<FailureKind, LostRequests>::new();
     for (name, &count) in client_stats.counts.iter().filter(|(name, _)| *name != "ok") {
         let (first, last) = (client_stats.first.get(name).copied(), client_stats.last.get(name).copied());
-        lost.entry(FailureKind::from_result_name(name)).or_default().add(count, first, last);
+        lost.entry(FailureKind::from_result_name(name)).or_default().add_losses(count, first, last);
     }
     append_request_outcome_metrics(client_stats.counts.get("ok").copied().unwrap_or_default(), &lost, rows);
     rows.0.retain(|row| {
@@ -137,9 +137,9 @@ pub(super) fn append_simulated_request_metrics(
     let mut lost = BTreeMap::<FailureKind, LostRequests>::new();
     for record in &trace.records {
         if let Fact::RequestsLost { loss, count, since, .. } = record.fact {
-            let (first, last) = lost_requests_send_span(record, since, count);
+            let (first, last) = first_and_last_lost_request_send_secs(record, since, count);
             let from_act = |at: f64| Some(at - action_time.secs_f64());
-            lost.entry(FailureKind::from_loss(loss)).or_default().add(count, from_act(first), from_act(last));
+            lost.entry(FailureKind::from_loss(loss)).or_default().add_losses(count, from_act(first), from_act(last));
         }
     }
     append_request_outcome_metrics(outcome.requests.ok, &lost, rows);
@@ -152,8 +152,8 @@ pub(super) fn requests_lost_by_client_group(trace: &Trace, group_index: usize, a
         if let Fact::RequestsLost { group, count, since, .. } = record.fact
             && group.index() == group_index
         {
-            let (first, last) = lost_requests_send_span(record, since, count);
-            lost.add(count, Some(first - action_time.secs_f64()), Some(last - action_time.secs_f64()));
+            let (first, last) = first_and_last_lost_request_send_secs(record, since, count);
+            lost.add_losses(count, Some(first - action_time.secs_f64()), Some(last - action_time.secs_f64()));
         }
     }
     lost
@@ -161,7 +161,7 @@ pub(super) fn requests_lost_by_client_group(trace: &Trace, group_index: usize, a
 
 /// Estimates when the first and last of `count` lost requests were sent, assuming even spacing from `since` to the
 /// trace event `record`. A single request is placed in the middle.
-fn lost_requests_send_span(record: &Record, since: Time, count: u64) -> (f64, f64) {
+fn first_and_last_lost_request_send_secs(record: &Record, since: Time, count: u64) -> (f64, f64) {
     let (from, to) = (since.secs_f64(), record.at.secs_f64().max(since.secs_f64()));
     let gap = (to - from) / (count + 1) as f64;
     (from + gap, to - gap)
@@ -182,7 +182,7 @@ fn append_request_outcome_metrics(success_count: u64, lost: &BTreeMap<FailureKin
 /// The clients' load profile: a constant request rate that starts `CLIENT_WARM_UP_DURATION` before the experiment's
 /// action.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct LoadProfile {
+pub(super) struct ClientRequestLoad {
     pub(super) rps: u64,
     /// The total time for which clients send.
     pub(super) duration: Span,
@@ -194,7 +194,7 @@ pub(super) struct LoadProfile {
 /// How long before the experiment's action the measuring client starts sending.
 pub(super) const CLIENT_WARM_UP_DURATION: Span = Span::secs(3);
 
-impl LoadProfile {
+impl ClientRequestLoad {
     /// Returns the scenario overrides that make the simulated clients at `group_path` send this load.
     pub(super) fn client_group_overrides(&self, group_path: &str, action_time: Span) -> Vec<String> {
         let from = action_time.saturating_sub(CLIENT_WARM_UP_DURATION);

@@ -86,7 +86,7 @@ pub(super) fn simulate_experiments(
         if let Entry::Vacant(place) = simulated.entry((case.experiment.name, &case.plan)) {
             let scenario = experiment_scenario(case)?;
             let one = |seed| {
-                let rows = simulate_experiment_seed(case, &scenario, seed, work.stop);
+                let rows = simulate_experiment_with_seed(case, &scenario, seed, work.stop);
                 progress(done.fetch_add(1, Ordering::Relaxed) + 1, total);
                 rows
             };
@@ -112,7 +112,7 @@ fn experiment_scenario(case: &ExperimentConfig) -> Result<Scenario, FidelityErro
     })
 }
 
-fn simulate_experiment_seed(
+fn simulate_experiment_with_seed(
     case: &ExperimentConfig,
     scenario: &Scenario,
     seed: u64,
@@ -132,7 +132,7 @@ fn simulate_experiment_seed(
 
 /// Simulates the scenario of every published report, each with its own number of seeds, and compares the results with
 /// that report.
-pub(super) fn simulate_public_cases(work: FidelityOptions<'_>) -> Result<Vec<PublishedResult>, FidelityError> {
+pub(super) fn simulate_all_published_reports(work: FidelityOptions<'_>) -> Result<Vec<PublishedResult>, FidelityError> {
     let pool = thread_pool(work.jobs)?;
     let runs = |case: &PublishedCase| case.seeds * case.variants.len() as u64;
     let (total, done) = (PUBLIC.iter().map(|case| runs(case)).sum(), AtomicU64::new(0));

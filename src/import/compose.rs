@@ -18,9 +18,9 @@ use super::objects::Object;
 use super::objects::lookup::ObjectIndex;
 use super::output::naming::UniqueNameAllocator;
 use super::output::tables::{Origin, ScenarioTable, Sourced, toml_string};
-use super::patch::{ResolvedInput, ResolvedInputCallback};
-use super::profiles::Profiles;
-use super::profiles::products::DetectedProducts;
+use super::patch::{ImportedObjects, ImportedObjectsCallback};
+use super::profiles::ProductProfiles;
+use super::profiles::products::DetectedInstallations;
 use super::syntax::tree::YamlRef;
 use super::upgrade_plan::{self, UpgradeRequest, start_version};
 use super::workload::{self, Workload};
@@ -44,7 +44,7 @@ pub(super) struct ScenarioDraft {
 struct ConvertedWorkloads<'p, 'a> {
     apps: Vec<App<'a>>,
     services: Vec<services::Service<'a>>,
-    products: DetectedProducts<'p, 'a>,
+    products: DetectedInstallations<'p, 'a>,
     /// The unsupported fields and other unsimulated input that belong to no workload.
     general: ScenarioTable,
     budgets: Vec<ScenarioTable>,
@@ -57,9 +57,9 @@ struct ConvertedWorkloads<'p, 'a> {
 pub(super) fn build_scenario(
     objects: &[Object<'_>],
     request: &UpgradeRequest<'_>,
-    profiles: &Profiles,
+    profiles: &ProductProfiles,
     format_location: &dyn Fn(YamlRef<'_>) -> String,
-    inspect: ResolvedInputCallback<'_>,
+    inspect: ImportedObjectsCallback<'_>,
 ) -> ScenarioDraft {
     let mut cluster = cluster::read_cluster(objects);
     let lookup = ObjectIndex::new(objects);
@@ -73,7 +73,7 @@ pub(super) fn build_scenario(
     let version = start_version(&cluster, request).value;
     let inventory = NodeInventory::from_cluster(&cluster, &apps, version);
     let quotas = quotas::quota_tables_by_namespace(objects, &apps, &mut general.unsimulated_inputs);
-    products.add_initial_leaders(&mut apps, &inventory);
+    products.add_initial_leader_nodes(&mut apps, &inventory);
     affinity::import_pod_affinity_rules(&mut apps, objects, &inventory);
     for app in &mut apps {
         placement::import_node_placement(app, &inventory);
@@ -90,7 +90,7 @@ pub(super) fn build_scenario(
     );
     tables.extend(needs_pool.then(client_node_pool_table));
     tables.extend(cluster::build_subnet_toml_tables(&cluster));
-    inspect(&ResolvedInput {
+    inspect(&ImportedObjects {
         objects,
         object_index: &lookup,
         apps: &apps,
@@ -122,18 +122,18 @@ fn convert_workloads<'p, 'a>(
     lookup: &ObjectIndex<'a>,
     cluster: &mut Cluster,
     request: &UpgradeRequest<'_>,
-    profiles: &'p Profiles,
+    profiles: &'p ProductProfiles,
     format_location: &dyn Fn(YamlRef<'_>) -> String,
 ) -> ConvertedWorkloads<'p, 'a> {
     let (mut apps, mut messages) = workloads::find_workloads(objects, format_location);
     let mut general = ScenarioTable::new("[cluster]");
     general.unsupported_fields = std::mem::take(&mut cluster.unsupported_fields);
-    general.unsimulated_inputs = custom_resources::unsimulated_operator_reports(objects, &apps);
+    general.unsimulated_inputs = custom_resources::report_missing_operator_pods(objects, &apps);
     let operated = operator_workloads::find_operator_workloads(objects, &apps);
-    add_operator_workloads(&mut apps, operated);
-    messages.extend(profiles.unused_profile_warnings(&apps));
+    add_custom_resource_workloads(&mut apps, operated);
+    messages.extend(profiles.warn_about_unused_profile_files(&apps));
     add_per_workload_settings(&mut apps, lookup, cluster.version.as_ref().map(|version| version.value));
-    let mut products = profiles.detect_installed_products(objects, &apps, lookup, format_location);
+    let mut products = profiles.detect_software_installations(objects, &apps, lookup, format_location);
     messages.append(&mut products.warnings);
     let services = services::resolve_services(objects, &mut apps, lookup, &products.workloads_by_role_service);
     addons::mark_network_addon_workloads(&mut apps, &services, lookup, profiles);
@@ -186,7 +186,7 @@ fn no_traffic_warning(apps: &[App<'_>]) -> Option<Message> {
 }
 
 /// Appends the workloads that stand for operators' custom resources, and gives each a unique name.
-fn add_operator_workloads<'a>(apps: &mut Vec<App<'a>>, operator_workloads: Vec<App<'a>>) {
+fn add_custom_resource_workloads<'a>(apps: &mut Vec<App<'a>>, operator_workloads: Vec<App<'a>>) {
     let mut names = UniqueNameAllocator::with_reserved(&apps.iter().map(|app| app.name.as_str()).collect_vec());
     for mut app in operator_workloads {
         let name = format!("{}-{}", app.object.kind_name.to_lowercase(), app.object.name);

@@ -56,7 +56,7 @@ pub use syntax::sniff::{is_manifests, names_a_kind};
 pub use syntax::yaml::{MAX_ALIAS_COPIES, MAX_ALIAS_COPIES as MAX_COPIED, MAX_DEPTH, MAX_DOCUMENTS, MAX_WIDTH};
 pub use workload::Workload;
 
-use apps::operator_workloads::is_operator_workload;
+use apps::operator_workloads::is_custom_resource_with_pods;
 use objects::kinds::Kind;
 use sources::read::filtered_sorted_objects;
 use syntax::tree::YamlRef;
@@ -66,7 +66,7 @@ use crate::world::spec::MAX_WORKLOADS_PER_SPEC;
 
 /// Parses a Kubernetes version such as `1.34`, `v1.34.2` or `v1.33.4-gke.100`.
 pub fn version(text: &str) -> Option<crate::base::Version> {
-    syntax::versions::parse_version_and_has_patch(text).map(|(version, _)| version)
+    syntax::versions::parse_version_with_optional_patch(text).map(|(version, _)| version)
 }
 
 /// Options of an import: the upgrade to simulate, and which objects to include.
@@ -86,14 +86,14 @@ pub struct Options {
 /// # Errors
 /// If the input has no objects, has damaged or conflicting ones, or does not match the options.
 pub fn import(files: &InputFiles, options: &Options) -> Result<Imported, UnusableInput> {
-    import_with_inspector(files, options, &mut |_| {})
+    import_with_objects_callback(files, options, &mut |_| {})
 }
 
 /// Imports the files, and also passes the resolved Kubernetes objects to the `inspect` callback.
-fn import_with_inspector(
+fn import_with_objects_callback(
     files: &InputFiles,
     options: &Options,
-    inspect: patch::ResolvedInputCallback<'_>,
+    inspect: patch::ImportedObjectsCallback<'_>,
 ) -> Result<Imported, UnusableInput> {
     let request = upgrade_plan::parse_upgrade_options(options.to.as_deref(), options.strategy.as_deref());
     let mut request = request.map_err(|message| UnusableInput { messages: vec![message] })?;
@@ -104,7 +104,7 @@ fn import_with_inspector(
     messages.extend(checks::damaged_objects::remove_incomplete_objects(&mut objects, files));
     messages.extend(checks::duplicates::merge_duplicate_objects(&mut objects, files));
     check_workload_count_limit(&objects)?;
-    let generated = apps::network::gateways::generate_data_planes(&objects, &files.profiles);
+    let generated = apps::network::gateways::generate_gateway_proxy_objects(&objects, &files.profiles);
     let mut generated = objects::FlattenedObjects::from_documents(&generated).objects;
     messages.extend(checks::values::check_field_value_types(&mut objects, files));
     messages.extend(checks::values::check_field_value_types(&mut generated, files));
@@ -116,7 +116,7 @@ fn import_with_inspector(
     let created = files.profiles.generate_operator_objects(&mut objects);
     let (given, objects) = (&objects, profiles::merge_operator_objects(&objects, &created));
     check_workload_count_limit(&objects)?;
-    if !objects.iter().any(|object| object.kind.defines_pods_or_nodes() || is_operator_workload(object)) {
+    if !objects.iter().any(|object| object.kind.defines_pods_or_nodes() || is_custom_resource_with_pods(object)) {
         messages.push(no_objects_error(&messages, !objects.is_empty()));
         return Err(UnusableInput { messages });
     }
@@ -131,9 +131,9 @@ fn import_with_inspector(
     messages.extend(draft.messages.iter().cloned());
     let gaps = output::gaps::collect_unsimulated_inputs(&messages, &draft.tables, &files.file_names, &options.wanted);
     if let Some(head) = draft.tables.first_mut() {
-        messages.extend(files.facts.add_accepted_issue_ids(head, &gaps, &draft.workload_names));
+        messages.extend(files.facts.add_accepted_problem_ids(head, &gaps, &draft.workload_names));
     }
-    draft.tables.extend(files.facts.objective_toml_table());
+    draft.tables.extend(files.facts.upgrade_limits_table());
     // Only the first few warnings are shown to the user, so put those about unused `--facts` and `--profile` files
     // first.
     messages.dyn_sort_by_key(|message| ![code::UNUSED_FACT, code::UNUSED_PROFILE].contains(&message.code));

@@ -6,7 +6,7 @@ use super::facts::FactsFile;
 use super::message::{Message, code};
 use super::output::tables::{Origin, ScenarioTable, Sourced, toml_string};
 use super::sources::files::ServerVersion;
-use super::syntax::versions::{DEFAULT_START_VERSION, next_minor, parse_version_and_has_patch};
+use super::syntax::versions::{DEFAULT_START_VERSION, next_minor, parse_version_with_optional_patch};
 use crate::base::Version;
 use crate::strategy::catalog;
 
@@ -25,7 +25,7 @@ pub(super) fn parse_upgrade_options<'o>(
     target_version: Option<&str>,
     strategy: Option<&'o str>,
 ) -> Result<UpgradeRequest<'o>, Message> {
-    let target = target_version.map(|text| match parse_version_and_has_patch(text) {
+    let target = target_version.map(|text| match parse_version_with_optional_patch(text) {
         Some((found, _)) => Ok(found),
         None => Err(Message::error(code::OPTION, "--to", format!("`{text}` is not a valid Kubernetes version"))
             .with_help("use a version such as 1.34 or 1.34.2")),

@@ -59,20 +59,27 @@ mod tests {
     use super::*;
     use crate::lab::fields::parse_toml;
 
-    fn is_answer_accepted(accepted: &str, value: &str) -> bool {
+    fn student_value_matches_expected_answer(accepted: &str, value: &str) -> bool {
         let question = Question { key: "a".to_owned(), text: String::new(), answers: vec![accepted.to_owned()] };
         is_answered_correctly(&question, &parse_toml("answers.toml", &format!("a = {value}")).expect("valid TOML"))
     }
 
     #[test]
     fn an_answer_may_be_text_or_a_number_and_ignores_case_and_separators() {
-        assert!(is_answer_accepted("0", "'0'") && is_answer_accepted("0", "0") && is_answer_accepted("2", "'Two.'"));
-        assert!(is_answer_accepted("master-1", "' Master 1 '") && is_answer_accepted("pre_stop", "'the `preStop`'"));
         assert!(
-            !is_answer_accepted("0", "'1'")
-                && !is_answer_accepted("0", "''")
-                && !is_answer_accepted("2", "-2")
-                && !is_answer_accepted("1.15", "'11.5'")
+            student_value_matches_expected_answer("0", "'0'")
+                && student_value_matches_expected_answer("0", "0")
+                && student_value_matches_expected_answer("2", "'Two.'")
+        );
+        assert!(
+            student_value_matches_expected_answer("master-1", "' Master 1 '")
+                && student_value_matches_expected_answer("pre_stop", "'the `preStop`'")
+        );
+        assert!(
+            !student_value_matches_expected_answer("0", "'1'")
+                && !student_value_matches_expected_answer("0", "''")
+                && !student_value_matches_expected_answer("2", "-2")
+                && !student_value_matches_expected_answer("1.15", "'11.5'")
         );
     }
 

@@ -31,7 +31,7 @@ macro_rules! embed {
 }
 
 /// The embedded lab folders. A lab's position in this list is its number, which students' scripts rely on.
-static LAB_FOLDERS: &[EmbeddedFolder] = &[
+static EMBEDDED_BUILTIN_LAB_FOLDERS: &[EmbeddedFolder] = &[
     embed!("why-ha", ["plan.toml"], ["plan.toml"]),
     embed!("etcd-backup", ["plan.toml", "runbook.sh"], ["runbook.sh"]),
     embed!("drain", ["plan.toml", "runbook.sh"], ["runbook.sh"]),
@@ -64,7 +64,7 @@ pub(crate) fn all_labs() -> &'static [LabDefinition] {
             let lab = parse_lab_folder(folder.name, &folder.contents_by_path()).expect("a built-in lab is invalid");
             LabDefinition { number: Some(number), ..lab }
         };
-        LAB_FOLDERS.iter().zip(1..).map(parse).collect_vec()
+        EMBEDDED_BUILTIN_LAB_FOLDERS.iter().zip(1..).map(parse).collect_vec()
     });
     &LABS
 }
@@ -81,5 +81,5 @@ pub(crate) fn find_lab_by_name(name: &str) -> Option<&'static LabDefinition> {
 
 /// The files of a built-in lab's folder, by relative path.
 pub(crate) fn files_of_lab(name: &str) -> Option<FileSet> {
-    LAB_FOLDERS.iter().find(|folder| folder.name == name).map(EmbeddedFolder::contents_by_path)
+    EMBEDDED_BUILTIN_LAB_FOLDERS.iter().find(|folder| folder.name == name).map(EmbeddedFolder::contents_by_path)
 }

@@ -14,11 +14,11 @@ pub(super) const EVICTION_EVENT_NAME: &str = "eviction";
 /// The name that a check in `lab.toml` uses for taking an etcd snapshot, with any tool.
 pub(super) const ETCD_SNAPSHOT_EVENT_NAME: &str = "etcd-snapshot";
 /// The name that a check in `lab.toml` uses for starting to upgrade, replace or shut down a control-plane node.
-pub(super) const CONTROL_PLANE_UPGRADE_EVENT_NAME: &str = "control-plane-upgrade";
+pub(super) const CONTROL_PLANE_UPGRADE_STARTED_EVENT_NAME: &str = "control-plane-upgrade";
 /// The name that a check in `lab.toml` uses for starting to upgrade, replace or shut down a worker node.
-const WORKER_UPGRADE_EVENT_NAME: &str = "worker-upgrade";
+const WORKER_UPGRADE_STARTED_EVENT_NAME: &str = "worker-upgrade";
 
-struct EventOrCommand<'a> {
+struct ClusterEventOrRunbookCommand<'a> {
     name: &'a str,
     at_s: f64,
     nodes: Vec<&'a str>,
@@ -26,11 +26,12 @@ struct EventOrCommand<'a> {
 
 /// Checks that the actions that the lab requires, such as an etcd snapshot, occur in the simulated run. Returns the
 /// message of the first check that fails.
-pub(super) fn first_failed_event_check(lab: &LabDefinition, run: &FinishedRun) -> Option<String> {
+pub(super) fn first_missing_required_event_message(lab: &LabDefinition, run: &FinishedRun) -> Option<String> {
     let occurrences = events_and_commands(run);
     let times_of = |name: &str, node: Option<&String>| -> Vec<f64> {
-        let is_wanted =
-            |it: &&EventOrCommand<'_>| it.name == name && node.is_none_or(|node| it.nodes.contains(&node.as_str()));
+        let is_wanted = |it: &&ClusterEventOrRunbookCommand<'_>| {
+            it.name == name && node.is_none_or(|node| it.nodes.contains(&node.as_str()))
+        };
         occurrences.iter().filter(is_wanted).map(|it| it.at_s).collect_vec()
     };
     let is_met = |condition: &LabCheckCondition| {
@@ -53,7 +54,7 @@ pub(super) fn first_failed_event_check(lab: &LabDefinition, run: &FinishedRun) -
 ///
 /// # Errors
 /// Returns the formatted syntax errors of a checked file.
-pub(super) fn first_failed_field_check(
+pub(super) fn first_wrong_file_value_message(
     lab: &LabDefinition,
     submission: &LabSubmission,
 ) -> Result<Option<String>, String> {
@@ -69,19 +70,23 @@ pub(super) fn first_failed_field_check(
 
 /// Lists a run's successful runbook commands, then its evictions, etcd snapshots and node upgrades. Entries with the
 /// same name are in time order.
-fn events_and_commands(run: &FinishedRun) -> Vec<EventOrCommand<'_>> {
+fn events_and_commands(run: &FinishedRun) -> Vec<ClusterEventOrRunbookCommand<'_>> {
     let succeeded = run.outcome.upgrade.commands.iter().filter(|command| command.exit_code == Some(0));
-    let commands = succeeded.map(|command| EventOrCommand {
+    let commands = succeeded.map(|command| ClusterEventOrRunbookCommand {
         name: &command.name,
         at_s: command.start_s,
         nodes: command.nodes.iter().map(String::as_str).collect_vec(),
     });
-    commands.chain(run.trace.iter().flat_map(checkable_events)).collect_vec()
+    commands.chain(run.trace.iter().flat_map(eviction_snapshot_and_upgrade_events)).collect_vec()
 }
 
-fn checkable_events(trace: &Trace) -> impl Iterator<Item = EventOrCommand<'_>> {
+fn eviction_snapshot_and_upgrade_events(trace: &Trace) -> impl Iterator<Item = ClusterEventOrRunbookCommand<'_>> {
     let upgrade = |node: NodeId| {
-        if trace.names.master_of[node].is_some() { CONTROL_PLANE_UPGRADE_EVENT_NAME } else { WORKER_UPGRADE_EVENT_NAME }
+        if trace.names.master_of[node].is_some() {
+            CONTROL_PLANE_UPGRADE_STARTED_EVENT_NAME
+        } else {
+            WORKER_UPGRADE_STARTED_EVENT_NAME
+        }
     };
     trace.records.iter().filter_map(move |record| {
         let (name, node) = if let Fact::Evicted { pod } = record.fact {
@@ -95,6 +100,6 @@ fn checkable_events(trace: &Trace) -> impl Iterator<Item = EventOrCommand<'_>> {
             return None;
         };
         let nodes = node.iter().map(|node| trace.names.nodes[*node].as_str()).collect_vec();
-        Some(EventOrCommand { name, at_s: record.at.secs_f64(), nodes })
+        Some(ClusterEventOrRunbookCommand { name, at_s: record.at.secs_f64(), nodes })
     })
 }

@@ -19,7 +19,7 @@ type KeyPath = Vec<String>;
 
 /// The contents of a file, regardless of comments, formatting and key order.
 #[derive(Debug, Default)]
-pub(super) struct FileFields {
+pub(super) struct FileValuesByKeyPath {
     /// The scalars, unnamed lists and empty tables. A path has several values if two objects or elements share a name.
     values: BTreeMap<KeyPath, Vec<Value>>,
     /// For each list whose elements have a `name` field, those names in file order.
@@ -38,15 +38,15 @@ pub(super) fn parse_toml(name: &str, text: &str) -> Result<Table, String> {
     if problems.has_errors() { Err(render_wrapped(&sources, &problems)) } else { Ok(table) }
 }
 
-impl FileFields {
+impl FileValuesByKeyPath {
     /// Parses a lab file as Kubernetes manifests or as TOML, depending on its file `name`. The path of a field in a
     /// manifest starts with the object's `KIND.NAME`.
-    pub(super) fn parse(name: &str, text: &str) -> Result<FileFields, String> {
+    pub(super) fn parse(name: &str, text: &str) -> Result<FileValuesByKeyPath, String> {
         let table = match is_yaml_file_name(name) {
             true => InputFiles::of_text(name, text).map_err(|error| error.to_string())?.objects_as_toml_table(),
             false => parse_toml(name, text)?,
         };
-        let mut fields = FileFields::default();
+        let mut fields = FileValuesByKeyPath::default();
         fields.add_table(&table, &mut Vec::new());
         Ok(fields)
     }
@@ -79,7 +79,7 @@ impl FileFields {
     }
 
     /// Returns the sorted dotted paths at which `edited` differs from `self`, except those at or under `editable`.
-    pub(super) fn changed_locked_keys(&self, edited: &FileFields, editable: &[String]) -> Vec<String> {
+    pub(super) fn changed_locked_keys(&self, edited: &FileValuesByKeyPath, editable: &[String]) -> Vec<String> {
         let is_related = |path: &KeyPath, wanted: KeyPathRelation| {
             editable.iter().any(|key| path_relation_to_key(path, key) == wanted)
         };
@@ -90,7 +90,7 @@ impl FileFields {
         };
         // Hash the values at a path, to compare two files. Skip an empty table that could contain an editable key,
         // because a student may remove that key and leave the table empty.
-        let value_hashes = |fields: &FileFields, path: &KeyPath| -> Vec<[u8; 16]> {
+        let value_hashes = |fields: &FileValuesByKeyPath, path: &KeyPath| -> Vec<[u8; 16]> {
             let is_compared = |value: &&Value| {
                 !matches!(value.kind, ValueKind::Table(_)) || !is_related(path, KeyPathRelation::Ancestor)
             };
@@ -162,7 +162,8 @@ mod tests {
     use super::*;
 
     fn locked_keys_changed(start: &str, edited: &str, editable: &[&str]) -> Vec<String> {
-        let [start, edited] = [start, edited].map(|text| FileFields::parse("plan.toml", text).expect("valid TOML"));
+        let [start, edited] =
+            [start, edited].map(|text| FileValuesByKeyPath::parse("plan.toml", text).expect("valid TOML"));
         start.changed_locked_keys(&edited, &editable.iter().map(|key| (*key).to_owned()).collect::<Vec<_>>())
     }
 

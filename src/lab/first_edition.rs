@@ -3,7 +3,7 @@
 use std::sync::atomic::AtomicBool;
 
 use super::answers::{blank_answers_file, is_answered_correctly, reference_answers_file};
-use super::checks::{CONTROL_PLANE_UPGRADE_EVENT_NAME, ETCD_SNAPSHOT_EVENT_NAME, EVICTION_EVENT_NAME};
+use super::checks::{CONTROL_PLANE_UPGRADE_STARTED_EVENT_NAME, ETCD_SNAPSHOT_EVENT_NAME, EVICTION_EVENT_NAME};
 use super::definition::{
     self, EditablePart, FileSet, LabCheckCondition, LabDefinition, LabHint, SCENARIO_FILE, SolutionCheck,
 };
@@ -53,7 +53,7 @@ impl Lab {
         let scenario = |text: &str| FileSet::from([(SCENARIO_FILE.to_owned(), text.to_owned())]);
         let open = EditablePart::Keys(self.open.iter().map(|key| (*key).to_owned()).collect_vec());
         let with_synonyms = |question: &Question| {
-            let mut converted = question.to_current_lab_format();
+            let mut converted = question.to_lab_definition_question();
             let same = current.questions.iter().filter(|other| other.key == question.key);
             let same = same.filter(|other| other.answers.iter().any(|answer| answer == question.answer));
             converted.answers.extend(same.flat_map(|other| other.answers.clone()));
@@ -102,14 +102,14 @@ impl Lab {
         if self.slug == exercises::etcd_backup::LAB.slug {
             let message = "no etcd snapshot was taken before the first control-plane node was upgraded, so that step \
                            could not have been undone";
-            checks.push(check(ETCD_SNAPSHOT_EVENT_NAME, 1, Some(CONTROL_PLANE_UPGRADE_EVENT_NAME), message));
+            checks.push(check(ETCD_SNAPSHOT_EVENT_NAME, 1, Some(CONTROL_PLANE_UPGRADE_STARTED_EVENT_NAME), message));
         }
         checks
     }
 }
 
 impl Question {
-    fn to_current_lab_format(&self) -> definition::Question {
+    fn to_lab_definition_question(&self) -> definition::Question {
         let answers = vec![self.answer.to_owned()];
         definition::Question { key: self.key.to_owned(), text: self.asks.to_owned(), answers }
     }
@@ -121,7 +121,7 @@ impl From<&LabCheck> for LabGrade {
             LabCheck::Passed => LabGrade::Passed,
             LabCheck::Changed(keys) => LabGrade::LockedItemsChanged(keys.clone()),
             LabCheck::Unanswered(questions) => {
-                LabGrade::Unanswered(questions.iter().map(|one| one.to_current_lab_format()).collect_vec())
+                LabGrade::Unanswered(questions.iter().map(|one| one.to_lab_definition_question()).collect_vec())
             }
             LabCheck::Fails(why, found) => LabGrade::GoalMissed(MissedLabGoal {
                 reason: why.clone(),

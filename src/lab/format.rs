@@ -125,7 +125,7 @@ fn read_lab_settings(mut root: Reader<'_>, lab: &mut LabDefinition) {
 
 /// Returns the contents of the file `name` in the lab's `start` folder. If there is no such file, records an error on
 /// `item`, the `lab.toml` value that names it.
-fn find_starting_file_or_report<'f>(name: &str, item: &Item<'_>, start: &'f FileSet) -> Option<&'f String> {
+fn find_starting_file_or_record_error<'f>(name: &str, item: &Item<'_>, start: &'f FileSet) -> Option<&'f String> {
     if !start.contains_key(name) {
         let suggestion = nearest(name, start.keys().map(String::as_str));
         let help = suggestion.map_or_else(
@@ -140,7 +140,7 @@ fn find_starting_file_or_report<'f>(name: &str, item: &Item<'_>, start: &'f File
 fn read_editable_parts(table: &Item<'_>, start: &FileSet) -> BTreeMap<String, EditablePart> {
     let mut editable = BTreeMap::new();
     for (file, item) in table.entries() {
-        if find_starting_file_or_report(&file.name, &item, start).is_none() {
+        if find_starting_file_or_record_error(&file.name, &item, start).is_none() {
             continue;
         }
         let part = match item.value().map(|value| &value.kind) {
@@ -176,7 +176,7 @@ fn read_solution_check(mut table: Reader<'_>, start: &FileSet) -> SolutionCheck 
     let condition = match table.one_of(&["event", "file"]) {
         Some(("file", file)) => {
             if let Some(name) = file.string()
-                && find_starting_file_or_report(name, &file, start).is_some()
+                && find_starting_file_or_record_error(name, &file, start).is_some()
                 && !fields::is_toml_or_yaml(name)
             {
                 file.error(code::VALUE, "only TOML and YAML files have keys; check a runbook with `event`");
@@ -205,7 +205,8 @@ fn read_lab_hint(mut table: Reader<'_>, start: &FileSet) -> LabHint {
 fn read_hint_file_edit(mut table: Reader<'_>, start: &FileSet) -> StartingFileEdit {
     let (file, replace) = (table.required("file"), table.optional("replace"));
     let (name, old) = (file.string(), replace.string().map(unix_newlines));
-    if let (Some(contents), Some(old)) = (name.and_then(|name| find_starting_file_or_report(name, &file, start)), &old)
+    if let (Some(contents), Some(old)) =
+        (name.and_then(|name| find_starting_file_or_record_error(name, &file, start)), &old)
     {
         let count = contents.matches(old.as_str()).count();
         if count != 1 {

@@ -28,7 +28,7 @@ const LAB_MAX_FAILURE_RATE: f64 = 0.015;
 /// The confidence level at which grading a lab must show the failure rate to be below `LAB_MAX_FAILURE_RATE`.
 const GRADING_CONFIDENCE_LEVEL: f64 = 0.9;
 /// The seed of the traced run on which a lab's requirements and checks are evaluated.
-pub(super) const LAB_TRACED_RUN_SEED: u64 = 1;
+pub(super) const LAB_GRADING_RUN_SEED: u64 = 1;
 
 #[derive(Clone, Debug)]
 pub(crate) enum LabGrade {
@@ -85,7 +85,7 @@ impl<'a> LabGrader<'a> {
     }
 
     /// Creates a grader that saves time by not explaining failures, for callers that only need pass or fail.
-    pub(crate) const fn without_explanations(stop: &'a AtomicBool) -> LabGrader<'a> {
+    pub(crate) const fn new_pass_fail_only(stop: &'a AtomicBool) -> LabGrader<'a> {
         LabGrader { cancel_flag: stop, explains_failures: false, cached_results: BTreeMap::new() }
     }
 
@@ -110,7 +110,7 @@ impl<'a> LabGrader<'a> {
         if let Some(shortfall) = self.why_goal_is_missed(lab, &scenario).map_err(LabGradingError::Simulation)? {
             return Ok(LabGrade::GoalMissed(MissedLabGoal { warnings, ..shortfall }));
         }
-        let unmet = checks::first_failed_field_check(lab, submission).map_err(LabGradingError::Invalid)?;
+        let unmet = checks::first_wrong_file_value_message(lab, submission).map_err(LabGradingError::Invalid)?;
         Ok(unmet.map_or(LabGrade::Passed, |why| LabGrade::GoalMissed(why.into())))
     }
 
@@ -155,11 +155,12 @@ impl<'a> LabGrader<'a> {
             return Ok(Some(missed_goal_from_proof(proof)));
         }
         let run_options = RunOptions { trace: true, progress: None, stop: Some(self.cancel_flag) };
-        let run =
-            catch_run_failure(LAB_TRACED_RUN_SEED, Vec::new, || sim::run(scenario, LAB_TRACED_RUN_SEED, run_options))?;
+        let run = catch_run_failure(LAB_GRADING_RUN_SEED, Vec::new, || {
+            sim::run(scenario, LAB_GRADING_RUN_SEED, run_options)
+        })?;
         let start = LabSubmission::from_starting_files(lab).load_scenario(lab).ok().map(|loaded| loaded.scenario);
         let unmet = requirements::first_unmet_requirement(lab, start.as_ref().unwrap_or(scenario), scenario, &run)
-            .or_else(|| checks::first_failed_event_check(lab, &run));
+            .or_else(|| checks::first_missing_required_event_message(lab, &run));
         Ok(unmet.map(MissedLabGoal::from))
     }
 }

@@ -1,7 +1,7 @@
 //! Rejects solutions that avoid an outage with values that nobody would deploy, such as a preStop sleep of an hour.
 
 use super::definition::{CountOrDuration, SettingLimit};
-use super::fields::FileFields;
+use super::fields::FileValuesByKeyPath;
 use crate::base::Collect;
 use crate::config::{Value, ValueKind, quantity};
 use crate::scenario::{self, Scenario};
@@ -12,9 +12,9 @@ pub(super) fn describe_first_exceeded_limit(limits: &[SettingLimit], scenario: &
     if limits.is_empty() {
         return None;
     }
-    let fields = fields_including_defaults(scenario);
+    let fields = scenario_settings_with_defaults(scenario);
     limits.iter().find_map(|limit| {
-        let mut values = fields.values_at(&limit.key).filter_map(|value| parse_as_same_type_as(limit.max, value));
+        let mut values = fields.values_at(&limit.key).filter_map(|value| parse_value_as_limit_type(limit.max, value));
         let (actual, max) = (values.find(|value| *value > limit.max)?, limit.max);
         let message = format!("{} is {actual}, but this lab allows at most {max}. {}", limit.label, limit.reason);
         Some(message.trim_end().to_owned())
@@ -24,19 +24,20 @@ pub(super) fn describe_first_exceeded_limit(limits: &[SettingLimit], scenario: &
 /// Returns the `limits` that can have no effect, because the scenario has no setting with the limit's key and type
 /// (count or duration).
 pub(super) fn inapplicable_limits<'a>(limits: &'a [SettingLimit], scenario: &Scenario) -> Vec<&'a SettingLimit> {
-    let fields = fields_including_defaults(scenario);
+    let fields = scenario_settings_with_defaults(scenario);
     limits
         .iter()
-        .filter(|limit| fields.values_at(&limit.key).all(|value| parse_as_same_type_as(limit.max, value).is_none()))
+        .filter(|limit| fields.values_at(&limit.key).all(|value| parse_value_as_limit_type(limit.max, value).is_none()))
         .collect_vec()
 }
 
-fn fields_including_defaults(scenario: &Scenario) -> FileFields {
-    FileFields::parse("resolved.toml", scenario::resolved(scenario)).expect("a resolved scenario is not valid TOML")
+fn scenario_settings_with_defaults(scenario: &Scenario) -> FileValuesByKeyPath {
+    FileValuesByKeyPath::parse("resolved.toml", scenario::resolved(scenario))
+        .expect("a resolved scenario is not valid TOML")
 }
 
 /// Reads a value as an amount of the same type as `max`.
-fn parse_as_same_type_as(max: CountOrDuration, value: &Value) -> Option<CountOrDuration> {
+fn parse_value_as_limit_type(max: CountOrDuration, value: &Value) -> Option<CountOrDuration> {
     match max {
         CountOrDuration::Count(_) => {
             let ValueKind::Integer(count) = value.kind else { return None };

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::definition::LabDefinition;
-use super::grade::LAB_TRACED_RUN_SEED;
+use super::grade::LAB_GRADING_RUN_SEED;
 use crate::base::Collect;
 use crate::observe::trace::Trace;
 use crate::scenario::Scenario;
@@ -23,16 +23,16 @@ pub(super) fn first_unmet_requirement(
 ) -> Option<String> {
     let trace = run.trace.as_ref()?;
     check_nodes_upgraded(scenario, trace)
-        .or_else(|| check_lab_fault_not_avoided(&run.outcome))
+        .or_else(|| check_scheduled_faults_were_injected(&run.outcome))
         .or_else(|| check_etcd_observable(lab, &run.outcome))
-        .or_else(|| check_pdbs_kept(start, scenario))
+        .or_else(|| check_pdbs_still_protect_workloads(start, scenario))
         .or_else(|| check_prestop_fits_grace(scenario))
-        .or_else(|| check_workloads_kept(start, scenario))
+        .or_else(|| check_no_workload_or_client_removed(start, scenario))
         .or_else(|| check_cluster_starts_healthy(start, &run.outcome))
 }
 
 /// Rejects a solution that loses no requests because it removes a workload's pods or its clients.
-fn check_workloads_kept(start: &Scenario, scenario: &Scenario) -> Option<String> {
+fn check_no_workload_or_client_removed(start: &Scenario, scenario: &Scenario) -> Option<String> {
     let is_running = |name: &str| scenario.spec.apps.iter().any(|app| app.name == name && app.replicas > 0);
     if let Some(app) = start.spec.apps.iter().find(|app| app.replicas > 0 && !is_running(&app.name)) {
         return Some(format!("workload {} has no pods, so it is offline for the whole upgrade", app.name));
@@ -45,12 +45,12 @@ fn check_workloads_kept(start: &Scenario, scenario: &Scenario) -> Option<String>
 /// this, because it ignores problems that predate the upgrade.
 fn check_cluster_starts_healthy(start: &Scenario, outcome: &Outcome) -> Option<String> {
     let problem = outcome.existing_problems.last()?;
-    (outcome.existing_problems.len() > sim::pre_upgrade_problems(start, LAB_TRACED_RUN_SEED).len())
+    (outcome.existing_problems.len() > sim::pre_upgrade_problems(start, LAB_GRADING_RUN_SEED).len())
         .then(|| format!("the cluster is unhealthy before the upgrade starts: {problem}"))
 }
 
 /// Rejects a solution whose upgrade never triggers the fault that the lab's scenario injects.
-fn check_lab_fault_not_avoided(outcome: &Outcome) -> Option<String> {
+fn check_scheduled_faults_were_injected(outcome: &Outcome) -> Option<String> {
     let fault = outcome.never_struck.first()?;
     Some(format!(
         "the upgrade never reaches the injection point of the lab's fault ({fault}); it must survive that fault, \
@@ -105,7 +105,7 @@ fn removed_nodes(trace: &Trace) -> BTreeSet<NodeId> {
 }
 
 /// Rejects a solution in which a workload that a PodDisruptionBudget used to protect can lose all its pods to a drain.
-fn check_pdbs_kept(start: &Scenario, scenario: &Scenario) -> Option<String> {
+fn check_pdbs_still_protect_workloads(start: &Scenario, scenario: &Scenario) -> Option<String> {
     let is_protected_now = |name: &str| {
         scenario.spec.apps.entries().any(|(id, app)| app.name == name && pods_protected_by_pdbs(scenario, id) > 0)
     };

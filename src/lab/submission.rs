@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use super::definition::{
     EditablePart, FileSet, LabDefinition, RUNBOOK_FILE, SCENARIO_FILE, is_yaml_file_name, key_with_file_prefix,
 };
-use super::fields::{self, FileFields};
+use super::fields::{self, FileValuesByKeyPath};
 use crate::base::Collect;
 use crate::import::{self, FACTS_FILE, InputFiles, Options};
 use crate::scenario::{self, Scenario};
@@ -37,8 +37,8 @@ impl LabSubmission {
     }
 
     /// Parses one TOML or YAML file, or returns its formatted errors.
-    pub(super) fn parse_file_fields(&self, name: &str) -> Result<FileFields, String> {
-        FileFields::parse(&self.file_path(name), self.file_text(name))
+    pub(super) fn parse_file_fields(&self, name: &str) -> Result<FileValuesByKeyPath, String> {
+        FileValuesByKeyPath::parse(&self.file_path(name), self.file_text(name))
     }
 
     /// Returns the keys and files that the student changed although the lab does not allow editing them.
@@ -57,7 +57,7 @@ impl LabSubmission {
                 changed.push(name.clone());
                 continue;
             }
-            match FileFields::parse(name, start)
+            match FileValuesByKeyPath::parse(name, start)
                 .and_then(|start| Ok(start.changed_locked_keys(&self.parse_file_fields(name)?, editable)))
             {
                 Ok(keys) => changed.extend(keys.iter().map(|key| key_with_file_prefix(name, key))),

@@ -116,7 +116,7 @@ fn phase_changes_cluster(phase: StepPhase) -> bool {
 
 /// The objects that a causal chain is about. Filled in from each cause while walking backwards through the trace.
 #[derive(Clone, Copy, Debug, Default)]
-struct CausalChainSubjects {
+struct ObjectsInCausalChain {
     app: Option<AppId>,
     pod: Option<PodId>,
     node: Option<NodeId>,
@@ -128,12 +128,12 @@ struct CausalChainSubjects {
     request_path: Option<[AppId; 2]>,
 }
 
-impl CausalChainSubjects {
+impl ObjectsInCausalChain {
     /// Returns the pod, node or workload whose history can explain the trace event `fact`.
-    fn from_event(fact: &Fact, trace: &Trace) -> CausalChainSubjects {
-        let mut subjects = CausalChainSubjects {
-            request_path: backend_and_entry_workloads(fact, &trace.names),
-            ..CausalChainSubjects::default()
+    fn from_event(fact: &Fact, trace: &Trace) -> ObjectsInCausalChain {
+        let mut subjects = ObjectsInCausalChain {
+            request_path: backend_and_proxy_workloads(fact, &trace.names),
+            ..ObjectsInCausalChain::default()
         };
         match pod_and_loss_cause(fact) {
             Some((
@@ -144,11 +144,11 @@ impl CausalChainSubjects {
                 | LossCause::StreamDropped
                 | LossCause::Dns,
             )) => {
-                subjects.narrow_to(EventSubject::Pod(pod), trace);
+                subjects.follow_cause_subject(EventSubject::Pod(pod), trace);
             }
             // For the other causes of loss, such as missing endpoints, the pod named in the event is not at fault.
             Some((_, _)) => {}
-            None => subjects.narrow_to(event_subject(fact), trace),
+            None => subjects.follow_cause_subject(event_subject(fact), trace),
         }
         subjects.is_about_control_plane = matches!(fact, Fact::QuorumIs { .. } | Fact::ApiServes { .. });
         subjects
@@ -202,18 +202,21 @@ impl CausalChainSubjects {
     /// Whether `node` is the node that this causal chain is about, or that node's predecessor or replacement.
     fn involves_node(&self, node: NodeId, names: &DisplayNames) -> bool {
         let master = names.master_of.get(node).copied().flatten();
-        let same_place = |own: NodeId| own == node || base_node_name(names, own) == base_node_name(names, node);
+        let same_place = |own: NodeId| {
+            own == node
+                || node_name_without_replacement_suffix(names, own) == node_name_without_replacement_suffix(names, node)
+        };
         self.node.is_some_and(same_place) || master.is_some() && self.control_plane_node == master
     }
 
     /// Makes the causal chain follow the pod, node or workload that a newly found cause is about.
-    fn narrow_to(&mut self, subject: EventSubject, trace: &Trace) {
+    fn follow_cause_subject(&mut self, subject: EventSubject, trace: &Trace) {
         match subject {
             EventSubject::Pod(pod) => {
                 self.pod = Some(pod);
                 self.app = trace.names.app_of.get(pod).copied();
                 if let Some(node) = trace.hosts.get(pod).copied().flatten() {
-                    self.narrow_to(EventSubject::Node(node), trace);
+                    self.follow_cause_subject(EventSubject::Node(node), trace);
                 }
             }
             EventSubject::Node(node) => {
@@ -233,17 +236,17 @@ impl CausalChainSubjects {
 }
 
 /// Returns the name that a node shares with its replacements, such as `workers-2` for `workers-2.1`.
-fn base_node_name(names: &DisplayNames, node: NodeId) -> Option<&str> {
+fn node_name_without_replacement_suffix(names: &DisplayNames, node: NodeId) -> Option<&str> {
     names.nodes.get(node).and_then(|label| label.split('.').next())
 }
 
 /// Returns the backend and the entry point of the client group in an event about lost or at-risk requests.
-fn backend_and_entry_workloads(fact: &Fact, names: &DisplayNames) -> Option<[AppId; 2]> {
+fn backend_and_proxy_workloads(fact: &Fact, names: &DisplayNames) -> Option<[AppId; 2]> {
     match *fact {
         Fact::RequestsLost { group, .. }
         | Fact::Exposed { group, .. }
         | Fact::ExposureBegan { group, .. }
-        | Fact::ExposureEnded { group, .. } => names.backend_and_entry_workloads(group),
+        | Fact::ExposureEnded { group, .. } => names.backend_and_proxy_workloads(group),
         _ => None,
     }
 }
@@ -262,9 +265,9 @@ fn pod_and_loss_cause(fact: &Fact) -> Option<(Option<PodId>, LossCause)> {
 pub fn causal_chain_indices(trace: &Trace, last: usize) -> Vec<usize> {
     // Lost requests are reported late, during an unrelated simulation event. So search for causes from the trace event
     // at which requests first could be lost in that way.
-    let search_from = request_risk_start_index(trace, last).unwrap_or(last);
+    let search_from = first_index_of_request_loss_window(trace, last).unwrap_or(last);
     let mut indices = cause_indices(trace, search_from);
-    if let Some(pod) = CausalChainSubjects::from_event(&trace.records[last].fact, trace).pod {
+    if let Some(pod) = ObjectsInCausalChain::from_event(&trace.records[last].fact, trace).pod {
         let earliest = indices.first().copied().unwrap_or(search_from);
         indices.extend(
             (earliest..last).filter(|index| event_subject(&trace.records[*index].fact) == EventSubject::Pod(pod)),
@@ -273,7 +276,7 @@ pub fn causal_chain_indices(trace: &Trace, last: usize) -> Vec<usize> {
     // If the earliest cause is a component losing API access, continue the search among etcd and API server events.
     let earliest = indices.first().copied().unwrap_or(last);
     if is_api_access_lost(trace, earliest) {
-        let control_plane = CausalChainSubjects { is_about_control_plane: true, ..CausalChainSubjects::default() };
+        let control_plane = ObjectsInCausalChain { is_about_control_plane: true, ..ObjectsInCausalChain::default() };
         indices.extend(collect_cause_indices(control_plane, trace, earliest));
     }
     indices.remove(&last);
@@ -293,7 +296,7 @@ fn is_api_access_lost(trace: &Trace, record_index: usize) -> bool {
 }
 
 /// Returns the trace index at which the requests lost at `loss_index` began to be at risk of being dropped.
-fn request_risk_start_index(trace: &Trace, loss_index: usize) -> Option<usize> {
+fn first_index_of_request_loss_window(trace: &Trace, loss_index: usize) -> Option<usize> {
     let Fact::RequestsLost { group, pod, loss, .. } = trace.records[loss_index].fact else { return None };
     trace.records[..loss_index].iter().rposition(|record| match record.fact {
         Fact::ExposureBegan { group: g, pod: p, loss: l } | Fact::Exposed { group: g, pod: p, loss: l, .. } => {
@@ -309,11 +312,12 @@ fn cause_indices(trace: &Trace, effect_index: usize) -> BTreeSet<usize> {
     if matches!(pod_and_loss_cause(fact), Some((None, LossCause::NoEndpoint))) {
         return endpoint_removal_causes(trace, effect_index);
     }
-    let subjects = CausalChainSubjects::from_event(fact, trace);
+    let subjects = ObjectsInCausalChain::from_event(fact, trace);
     let indices = collect_cause_indices(subjects, trace, effect_index);
     // No cause concerns the pod itself. Search the other pods and nodes on the request path, then endpoint removals.
     if indices.is_empty() && pod_and_loss_cause(fact).is_some() {
-        let whole_path = CausalChainSubjects { request_path: subjects.request_path, ..CausalChainSubjects::default() };
+        let whole_path =
+            ObjectsInCausalChain { request_path: subjects.request_path, ..ObjectsInCausalChain::default() };
         let indices = collect_cause_indices(whole_path, trace, effect_index);
         return if indices.is_empty() { endpoint_removal_causes(trace, effect_index) } else { indices };
     }
@@ -325,7 +329,7 @@ fn endpoint_removal_causes(trace: &Trace, effect_index: usize) -> BTreeSet<usize
     let app_of = |pod: PodId| trace.names.app_of.get(pod).copied();
     let fact = &trace.records[effect_index].fact;
     let of_pod = pod_and_loss_cause(fact).and_then(|(pod, _)| app_of(pod?)).map(|app| [app; 2]);
-    let Some(apps) = of_pod.or_else(|| backend_and_entry_workloads(fact, &trace.names)) else { return BTreeSet::new() };
+    let Some(apps) = of_pod.or_else(|| backend_and_proxy_workloads(fact, &trace.names)) else { return BTreeSet::new() };
     let has_gone = |fact: &Fact| match *fact {
         Fact::EndpointSet { pod, endpoint } => {
             endpoint != Endpoint::Ready && app_of(pod).is_some_and(|app| apps.contains(&app))
@@ -335,13 +339,13 @@ fn endpoint_removal_causes(trace: &Trace, effect_index: usize) -> BTreeSet<usize
     let Some(removal) = trace.records[..effect_index].iter().rposition(|record| has_gone(&record.fact)) else {
         return BTreeSet::new();
     };
-    let subjects = CausalChainSubjects::from_event(&trace.records[removal].fact, trace);
+    let subjects = ObjectsInCausalChain::from_event(&trace.records[removal].fact, trace);
     collect_cause_indices(subjects, trace, removal).into_iter().chain([removal]).collect_set()
 }
 
 /// Walks back through the trace from the event at `effect_index` to an upgrade step or fault. Returns the indices of
 /// the events on the way that concern the pod, node or workload in `subjects`.
-fn collect_cause_indices(mut subjects: CausalChainSubjects, trace: &Trace, effect_index: usize) -> BTreeSet<usize> {
+fn collect_cause_indices(mut subjects: ObjectsInCausalChain, trace: &Trace, effect_index: usize) -> BTreeSet<usize> {
     let (mut indices, mut below) = (BTreeSet::new(), effect_index);
     let mut event = Some(trace.records[effect_index].event);
     // The index of an upgrade step for a whole node group or cluster. Used only if the node has no later step.
@@ -366,13 +370,13 @@ fn collect_cause_indices(mut subjects: CausalChainSubjects, trace: &Trace, effec
             if is_root_cause(fact) {
                 return indices;
             }
-            subjects.narrow_to(event_subject(fact), trace);
+            subjects.follow_cause_subject(event_subject(fact), trace);
             match *fact {
                 // A pod is created to replace another or to scale up, so look for earlier causes among all its
                 // workload's pods.
                 Fact::PodCreated { pod } => {
                     let app = trace.names.app_of.get(pod).copied();
-                    subjects = CausalChainSubjects { app, ..CausalChainSubjects::default() };
+                    subjects = ObjectsInCausalChain { app, ..ObjectsInCausalChain::default() };
                 }
                 // Scheduling does not explain why the pod exists, so continue the search at the event that created it.
                 Fact::PodBound { pod, .. } => event = pod_creation_event_id(trace, pod).or(event),
@@ -393,7 +397,7 @@ fn pod_creation_event_id(trace: &Trace, created_pod: PodId) -> Option<u64> {
 
 /// Returns the index of the last upgrade step before `before_index` that changed the causal chain's node. The trace
 /// does not link that step to a change that a controller detects by polling, so it must be searched for.
-fn last_upgrade_step_index(subjects: &CausalChainSubjects, trace: &Trace, before_index: usize) -> Option<usize> {
+fn last_upgrade_step_index(subjects: &ObjectsInCausalChain, trace: &Trace, before_index: usize) -> Option<usize> {
     let is_own = |fact: &Fact| match *fact {
         Fact::StepBegan { unit: UpgradeUnit::Node(node), phase, .. } => {
             phase_changes_cluster(phase) && subjects.involves_node(node, &trace.names)

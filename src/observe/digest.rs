@@ -227,14 +227,14 @@ fn event_digest_tag(fact: &Fact) -> u64 {
 }
 
 /// Writes `fields` into `words` after the event's type tag. Returns the number of words used, including the tag.
-fn write_fields(words: &mut [u64; 6], fields: &[u64]) -> usize {
+fn append_words_after_tag(words: &mut [u64; 6], fields: &[u64]) -> usize {
     words[1..=fields.len()].copy_from_slice(fields);
     fields.len() + 1
 }
 
 /// Encodes the fields of an etcd cluster event. Returns the number of words used, including the tag.
 fn encode_etcd_event(fact: &Fact, words: &mut [u64; 6]) -> usize {
-    let mut put = |fields: &[u64]| write_fields(words, fields);
+    let mut put = |fields: &[u64]| append_words_after_tag(words, fields);
     match *fact {
         Fact::MemberIs { member, standing } => put(&[encode_etcd_member(member), standing as u64]),
         Fact::MemberCorrupt { member } => put(&[encode_etcd_member(member)]),
@@ -251,7 +251,7 @@ fn encode_etcd_event(fact: &Fact, words: &mut [u64; 6]) -> usize {
 
 /// Encodes the fields of an API server or API client event. Returns the number of words used, including the tag.
 fn encode_api_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
-    let mut put = |fields: &[u64]| write_fields(words, fields);
+    let mut put = |fields: &[u64]| append_words_after_tag(words, fields);
     match *fact {
         Fact::SkewBroken { master: server, server: theirs, client } => {
             put(&[encode_etcd_member(server), u64::from(theirs.minor), u64::from(client.minor)])
@@ -282,7 +282,7 @@ fn encode_api_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6])
 
 /// Encodes the fields of an instance or Node event. Returns the number of words used, including the tag.
 fn encode_node_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
-    let mut put = |fields: &[u64]| write_fields(words, fields);
+    let mut put = |fields: &[u64]| append_words_after_tag(words, fields);
     match *fact {
         Fact::MachineLaunched { node }
         | Fact::MachineStopping { node }
@@ -301,7 +301,7 @@ fn encode_node_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]
 
 /// Encodes the fields of an upgrade or rollout event. Returns the number of words used, including the tag.
 fn encode_upgrade_or_rollout_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
-    let mut put = |fields: &[u64]| write_fields(words, fields);
+    let mut put = |fields: &[u64]| append_words_after_tag(words, fields);
     match *fact {
         Fact::StepBegan { actor, unit: of, phase } | Fact::StepEnded { actor, unit: of, phase } => {
             put(&[actor.index() as u64, encode_upgrade_target(of, names), phase as u64])
@@ -316,7 +316,7 @@ fn encode_upgrade_or_rollout_event(fact: &Fact, names: &impl StableNames, words:
 
 /// Encodes the fields of an event about lost or at-risk requests. Returns the number of words used, including the tag.
 fn encode_request_loss_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
-    let mut put = |fields: &[u64]| write_fields(words, fields);
+    let mut put = |fields: &[u64]| append_words_after_tag(words, fields);
     let (group_name, pod_name) = (|group| names.group(group).0, |pod| encode_optional_pod(pod, names));
     match *fact {
         Fact::RequestsLost { group, pod, loss, count, since } => {
@@ -335,7 +335,7 @@ fn encode_request_loss_event(fact: &Fact, names: &impl StableNames, words: &mut 
 /// Encodes the fields of an event about a replicated application or its operator. Returns the number of words used,
 /// including the tag.
 fn encode_replicated_app_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
-    let mut put = |fields: &[u64]| write_fields(words, fields);
+    let mut put = |fields: &[u64]| append_words_after_tag(words, fields);
     match *fact {
         Fact::AppQuorumIs { app, up, needed, lagging } => {
             put(&[names.app(app).0, u64::from(up), u64::from(needed), u64::from(lagging)])
@@ -349,7 +349,7 @@ fn encode_replicated_app_event(fact: &Fact, names: &impl StableNames, words: &mu
 /// Encodes a trace event into `words`, tag first, and returns the number of words used.
 fn encode_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
     words[0] = event_digest_tag(fact);
-    let mut put = |fields: &[u64]| write_fields(words, fields);
+    let mut put = |fields: &[u64]| append_words_after_tag(words, fields);
     match *fact {
         Fact::PodCreated { pod }
         | Fact::PodStarted { pod }

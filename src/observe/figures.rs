@@ -8,7 +8,7 @@ use super::covered::IntervalUnion;
 use super::failovers::ControlPlaneFailovers;
 use super::identities::StatefulIdentities;
 use super::probed::ProbeResults;
-use super::removals::PodRemovalAttribution;
+use super::removals::FaultInducedPodRemovals;
 use super::{ConditionTimer, ObservedEvent};
 use crate::base::vec_growth::push_growing_in_large_steps;
 use crate::base::{IdVec, Time};
@@ -158,7 +158,7 @@ pub struct RunStatistics {
     pub(crate) replicated_apps: ReplicatedAppHistories,
     pub(crate) failovers: ControlPlaneFailovers,
     /// Injected faults and the pod failures that followed them.
-    pub(crate) pod_removals: PodRemovalAttribution,
+    pub(crate) pod_removals: FaultInducedPodRemovals,
     /// For each pod, how many times its replica had been replaced before this pod was created.
     replacement_counts: IdVec<PodId, u16>,
     /// Workloads whose number of healthy pods has changed since the upgrade last made progress.
@@ -226,7 +226,7 @@ impl RunStatistics {
             last_ready: Time::ZERO,
             replicated_apps: ReplicatedAppHistories::default(),
             failovers: ControlPlaneFailovers::default(),
-            pod_removals: PodRemovalAttribution::default(),
+            pod_removals: FaultInducedPodRemovals::default(),
             replacement_counts: IdVec::new(),
             apps_with_health_change: Vec::new(),
             steps_in_progress: Vec::new(),
@@ -314,7 +314,7 @@ impl RunStatistics {
         if pod.deleting.is_none() {
             self.adjust_healthy_count(pod.app, ready, occurrence);
             if !ready {
-                self.pod_removals.record_failure(pod.app, occurrence.at);
+                self.pod_removals.record_pod_failure(pod.app, occurrence.at);
             }
         }
         self.last_ready = if ready { occurrence.at } else { self.last_ready };
@@ -394,11 +394,11 @@ impl RunStatistics {
             return;
         }
         if self.pod_removals.is_caused_by_fault(pod, store, occurrence) {
-            return self.pod_removals.record_failure(app, occurrence.at);
+            return self.pod_removals.record_pod_failure(app, occurrence.at);
         }
         let healthy = |apps: &[AppId]| {
             apps.iter().map(|app| self.apps[*app].healthy).sum::<u32>()
-                + self.pod_removals.pod_failures_racing_eviction(apps, occurrence)
+                + self.pod_removals.count_failures_just_before_eviction(apps, occurrence)
         };
         let all = self
             .pdb_requirements_by_app

@@ -61,7 +61,7 @@ pub(crate) struct WorkloadDowntime {
 
 impl WorkloadDowntime {
     /// Whether the pod that ended the downtime was running throughout, and had only been marked as not Ready.
-    pub(crate) fn pod_was_only_unready(&self) -> bool {
+    pub(crate) fn was_readiness_failure_only(&self) -> bool {
         let began_unready = matches!(self.start_event.fact, Fact::PodReady { .. });
         began_unready && matches!(self.recovery_stages[..], [(PodStartupStage::Readiness, _)])
     }
@@ -112,7 +112,7 @@ impl WorkloadImpact {
 type RequestFailureKey = (GroupId, Option<PodId>, LossCause);
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ImpactTracker {
+pub(crate) struct WorkloadImpactTracker {
     pub(crate) workloads: BTreeMap<AppId, WorkloadImpact>,
     /// The pods whose eviction was refused and that have not been deleted since, each with the first refusal.
     pub(crate) refused_evictions: BTreeMap<PodId, ObservedEvent>,
@@ -132,7 +132,7 @@ pub(crate) struct RunState<'a> {
     pub(crate) statistics: &'a RunStatistics,
 }
 
-impl ImpactTracker {
+impl WorkloadImpactTracker {
     pub(crate) fn observe(&mut self, trace_event: &ObservedEvent, state: RunState<'_>) {
         match trace_event.fact {
             Fact::ExposureBegan { group, pod, loss } => {
@@ -179,7 +179,7 @@ impl ImpactTracker {
         state: RunState<'_>,
     ) -> &mut AffectedRequests {
         let known = self.attributed_failures.get(&failure_path).copied();
-        let (app, symptom) = known.unwrap_or_else(|| self.attribute_to_workload(failure_path, state));
+        let (app, symptom) = known.unwrap_or_else(|| self.blame_workload_for_failure(failure_path, state));
         self.attributed_failures.insert(failure_path, (app, symptom));
         let harm = self.workloads.entry(app).or_default();
         harm.client_groups.insert(failure_path.0);
@@ -190,7 +190,7 @@ impl ImpactTracker {
         })
     }
 
-    fn attribute_to_workload(
+    fn blame_workload_for_failure(
         &self,
         failure_path: RequestFailureKey,
         state: RunState<'_>,

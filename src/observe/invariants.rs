@@ -114,23 +114,23 @@ const MIN_GRACE_PERIOD: Span = Span::secs(2);
 
 /// The lifecycle stages that a pod has passed, as bit flags to save memory.
 #[derive(Clone, Copy, Debug, Default)]
-struct PodHistory(u8);
+struct PodLifecycleFlags(u8);
 
-impl PodHistory {
+impl PodLifecycleFlags {
     /// The pod was created during the run. Only for such pods is the order of lifecycle events checked.
-    const CREATED: PodHistory = PodHistory(1);
-    const BOUND: PodHistory = PodHistory(1 << 1);
-    const STARTED: PodHistory = PodHistory(1 << 2);
-    const STARTED_LISTENING: PodHistory = PodHistory(1 << 3);
-    const READY: PodHistory = PodHistory(1 << 4);
-    const OBJECT_REMOVED: PodHistory = PodHistory(1 << 5);
+    const CREATED: PodLifecycleFlags = PodLifecycleFlags(1);
+    const BOUND: PodLifecycleFlags = PodLifecycleFlags(1 << 1);
+    const STARTED: PodLifecycleFlags = PodLifecycleFlags(1 << 2);
+    const STARTED_LISTENING: PodLifecycleFlags = PodLifecycleFlags(1 << 3);
+    const READY: PodLifecycleFlags = PodLifecycleFlags(1 << 4);
+    const OBJECT_REMOVED: PodLifecycleFlags = PodLifecycleFlags(1 << 5);
     /// The pod's container has exited and has not been restarted.
-    const EXITED: PodHistory = PodHistory(1 << 6);
+    const EXITED: PodLifecycleFlags = PodLifecycleFlags(1 << 6);
 
-    fn has(self, milestone: PodHistory) -> bool {
+    fn has(self, milestone: PodLifecycleFlags) -> bool {
         self.0 & milestone.0 != 0
     }
-    fn add(&mut self, milestone: PodHistory) {
+    fn add(&mut self, milestone: PodLifecycleFlags) {
         self.0 |= milestone.0;
     }
 }
@@ -139,7 +139,7 @@ impl PodHistory {
 #[derive(Clone, Debug, Default)]
 pub struct SelfChecks {
     last_event_time: Time,
-    pods: IdVec<PodId, PodHistory>,
+    pods: IdVec<PodId, PodLifecycleFlags>,
     /// When each pod last received SIGTERM. An entry is dropped once the Pod object and its container are both gone.
     sigterms: BTreeMap<PodId, Time>,
     /// Instances launched in this run that have not yet registered as nodes.
@@ -168,32 +168,32 @@ impl SelfChecks {
         }
         self.last_event_time = heard.at;
         match heard.fact {
-            Fact::PodCreated { pod } => self.pod_history_mut(pod).add(PodHistory::CREATED),
+            Fact::PodCreated { pod } => self.pod_history_mut(pod).add(PodLifecycleFlags::CREATED),
             Fact::PodBound { pod, node } => {
-                if self.pod_history_mut(pod).has(PodHistory::BOUND) {
+                if self.pod_history_mut(pod).has(PodLifecycleFlags::BOUND) {
                     let first = store.pods().before(pod).and_then(|pod| pod.node).unwrap_or(node);
                     return Err(SelfCheckFailure::Binding { pod, first, second: node });
                 }
-                self.pod_history_mut(pod).add(PodHistory::BOUND);
+                self.pod_history_mut(pod).add(PodLifecycleFlags::BOUND);
                 self.check_not_deleted(pod, "bound")?;
             }
             Fact::PodStarted { pod } | Fact::PodRestarted { pod } => {
-                self.check_prerequisite(pod, PodHistory::BOUND, "started", "was bound")?;
-                self.pod_history_mut(pod).add(PodHistory::STARTED);
-                self.pod_history_mut(pod).0 &= !PodHistory::EXITED.0;
+                self.check_prerequisite(pod, PodLifecycleFlags::BOUND, "started", "was bound")?;
+                self.pod_history_mut(pod).add(PodLifecycleFlags::STARTED);
+                self.pod_history_mut(pod).0 &= !PodLifecycleFlags::EXITED.0;
             }
             Fact::PodListens { pod } => {
-                self.check_prerequisite(pod, PodHistory::STARTED, "listening", "was started")?;
-                self.pod_history_mut(pod).add(PodHistory::STARTED_LISTENING);
+                self.check_prerequisite(pod, PodLifecycleFlags::STARTED, "listening", "was started")?;
+                self.pod_history_mut(pod).add(PodLifecycleFlags::STARTED_LISTENING);
             }
             Fact::PodReady { pod, ready } => self.check_readiness(pod, ready, store)?,
             Fact::EndpointSet { pod, endpoint: Endpoint::Ready } => {
-                self.check_prerequisite(pod, PodHistory::READY, "added to the endpoints", "was ready")?;
+                self.check_prerequisite(pod, PodLifecycleFlags::READY, "added to the endpoints", "was ready")?;
             }
             Fact::PodDeleting { pod } => self.check_not_deleted(pod, "deleted")?,
             Fact::PodGone { pod } => {
                 self.check_not_deleted(pod, "removed")?;
-                self.pod_history_mut(pod).add(PodHistory::OBJECT_REMOVED);
+                self.pod_history_mut(pod).add(PodLifecycleFlags::OBJECT_REMOVED);
                 self.forget_sigterm(pod);
             }
             Fact::PodTerminating { pod } => {
@@ -223,12 +223,12 @@ impl SelfChecks {
         self.lost_requests_by_group.get(group.index()).copied().unwrap_or(0)
     }
 
-    fn pod_history_mut(&mut self, pod: PodId) -> &mut PodHistory {
-        self.pods.entry(pod, PodHistory::default())
+    fn pod_history_mut(&mut self, pod: PodId) -> &mut PodLifecycleFlags {
+        self.pods.entry(pod, PodLifecycleFlags::default())
     }
 
     fn check_not_deleted(&mut self, pod: PodId, event_description: &'static str) -> Result<(), SelfCheckFailure> {
-        match self.pod_history_mut(pod).has(PodHistory::OBJECT_REMOVED) {
+        match self.pod_history_mut(pod).has(PodLifecycleFlags::OBJECT_REMOVED) {
             true => Err(SelfCheckFailure::Revenant { pod, what: event_description }),
             false => Ok(()),
         }
@@ -237,12 +237,12 @@ impl SelfChecks {
     fn check_prerequisite(
         &mut self,
         pod: PodId,
-        prerequisite: PodHistory,
+        prerequisite: PodLifecycleFlags,
         effect: &'static str,
         cause: &'static str,
     ) -> Result<(), SelfCheckFailure> {
         let past = self.pod_history_mut(pod);
-        match past.has(PodHistory::CREATED) && !past.has(prerequisite) {
+        match past.has(PodLifecycleFlags::CREATED) && !past.has(prerequisite) {
             true => Err(SelfCheckFailure::Cause { pod, effect, cause }),
             false => Ok(()),
         }
@@ -251,11 +251,11 @@ impl SelfChecks {
     fn check_readiness(&mut self, pod: PodId, ready: bool, store: &Store) -> Result<(), SelfCheckFailure> {
         self.check_not_deleted(pod, "ready")?;
         if ready {
-            self.check_prerequisite(pod, PodHistory::STARTED, "ready", "was started")?;
+            self.check_prerequisite(pod, PodLifecycleFlags::STARTED, "ready", "was started")?;
             if self.has_readiness_probe.get(store.pods().app(pod).index()).copied().unwrap_or(false) {
-                self.check_prerequisite(pod, PodHistory::STARTED_LISTENING, "ready", "was listening")?;
+                self.check_prerequisite(pod, PodLifecycleFlags::STARTED_LISTENING, "ready", "was listening")?;
             }
-            self.pod_history_mut(pod).add(PodHistory::READY);
+            self.pod_history_mut(pod).add(PodLifecycleFlags::READY);
         }
         Ok(())
     }
@@ -270,14 +270,14 @@ impl SelfChecks {
     }
 
     fn on_container_exit(&mut self, pod: PodId) {
-        self.pod_history_mut(pod).add(PodHistory::EXITED);
+        self.pod_history_mut(pod).add(PodLifecycleFlags::EXITED);
         self.forget_sigterm(pod);
     }
 
     /// Drops the pod's SIGTERM time once its Pod object and its container are both gone.
     fn forget_sigterm(&mut self, pod: PodId) {
         let past = *self.pod_history_mut(pod);
-        if past.has(PodHistory::OBJECT_REMOVED) && past.has(PodHistory::EXITED) {
+        if past.has(PodLifecycleFlags::OBJECT_REMOVED) && past.has(PodLifecycleFlags::EXITED) {
             self.sigterms.remove(&pod);
         }
     }

@@ -179,7 +179,7 @@ pub static CATALOG: &[BuiltinInvariant] = &[
             &["rollproof's choice: the time at risk of dropping requests is checked so that the verdict does not \
                  depend on when requests happen to arrive"],
         ),
-        judge: check_request_loss_risk_time,
+        judge: check_time_at_risk_of_request_loss,
         shows: |fact| matches!(fact, Fact::ExposureBegan { .. } | Fact::Exposed { .. }),
     },
     BuiltinInvariant {
@@ -336,7 +336,7 @@ pub(crate) fn check_app_quorum(
     Some(InvariantViolation { first: Occurrence { at: state.trace_event.at, event: state.trace_event.event }, message })
 }
 
-fn check_request_loss_risk_time(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
+fn check_time_at_risk_of_request_loss(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
     objective.max_exposed.filter(|most| evidence.exposed > *most)?;
     let first = evidence.figures.first_exposed.unwrap_or(OCCURRENCE_AT_RUN_START);
     let duration = match evidence.exposed < Span::millis(1) {

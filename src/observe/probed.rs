@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn longest_probe_gap_ignores_failures_which_keep_their_send_time() {
+    fn failed_probes_do_not_shorten_the_longest_gap_between_successes() {
         let (mut probed, of) = (ProbeResults::default(), (ProbeId(0), None));
         probed.hear(of, at_millis(0), true, Span::millis(5));
         probed.hear(of, at_millis(20), true, Span::millis(5));

@@ -13,9 +13,9 @@ use crate::world::tables::watch::ClientKind;
 /// A component's outage is blamed for dropped requests only if it covers more than 1/N of the time in which they could
 /// be dropped. With 10, a leader change (17 s) matters within the 100 s for which a lost node goes unnoticed, but a
 /// reconnect does not.
-const MIN_OUTAGE_OVERLAP_DIVISOR: u64 = 10;
+const MAX_LOSS_WINDOW_TO_OUTAGE_RATIO: u64 = 10;
 /// Two periods at risk of dropping requests count as equally long if they differ by no more than this.
-const EQUAL_RISK_DURATION_TOLERANCE: Span = Span::millis(1);
+const LOSS_WINDOW_LENGTH_TOLERANCE: Span = Span::millis(1);
 
 /// The period between two trace events. `end_event_index` is `None` if it lasts until the run ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,51 +45,51 @@ impl TracePeriod {
 /// The longest period in which requests could be dropped, and the kubelet, kube-proxy, ingress controller or
 /// kube-controller-manager outage that prolonged it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct PropagationOutage {
+pub(crate) struct EndpointPropagationOutage {
     pub(crate) risk_period: TracePeriod,
     pub(crate) outage_period: TracePeriod,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum PodStatusPropagator {
+enum EndpointPropagationComponent {
     Client(ClientKind),
     /// The current kube-controller-manager leader.
     ControllerManager,
 }
 
-impl PodStatusPropagator {
-    fn runs_on(self, host: Option<NodeId>) -> bool {
-        let PodStatusPropagator::Client(client) = self else { return false };
+impl EndpointPropagationComponent {
+    fn runs_on_node(self, host: Option<NodeId>) -> bool {
+        let EndpointPropagationComponent::Client(client) = self else { return false };
         matches!(client, ClientKind::Kubelet(node) | ClientKind::Proxy(node) | ClientKind::Router(_, node)
             if Some(node) == host)
     }
 }
 
-impl PropagationOutage {
+impl EndpointPropagationOutage {
     /// Finds the component outage that best explains the longest risk of dropped requests, if it overlaps enough.
-    pub(crate) fn find_in(trace: &Trace) -> Option<PropagationOutage> {
-        let (pod, exposure) = longest_request_risk_period(trace)?;
+    pub(crate) fn find_in(trace: &Trace) -> Option<EndpointPropagationOutage> {
+        let (pod, exposure) = longest_request_loss_window(trace)?;
         let host = pod.and_then(|pod| *trace.hosts.get(pod)?);
-        let outages = pair_into_periods(trace, |fact| propagator_availability_change(fact, host))
+        let outages = pair_into_periods(trace, |fact| component_outage_start_or_end(fact, host))
             .into_iter()
             .filter_map(|(component, outage)| {
                 let (back, overlap) = (outage.end_event_index?, outage.overlap(exposure, trace));
                 let was_awaited = exposure.end_event_index.is_none_or(|end| back < end);
                 // A component on the pod's own node fails together with the pod. Blame its outage only if requests
                 // could still be dropped when it recovered.
-                let is_to_blame = overlap * MIN_OUTAGE_OVERLAP_DIVISOR > exposure.duration(trace)
-                    && (was_awaited || !component.runs_on(host));
+                let is_to_blame = overlap * MAX_LOSS_WINDOW_TO_OUTAGE_RATIO > exposure.duration(trace)
+                    && (was_awaited || !component.runs_on_node(host));
                 is_to_blame.then_some(((was_awaited, overlap), outage))
             });
         outages
             .max_by_key(|(weight, _)| *weight)
-            .map(|(_, outage)| PropagationOutage { risk_period: exposure, outage_period: outage })
+            .map(|(_, outage)| EndpointPropagationOutage { risk_period: exposure, outage_period: outage })
     }
 }
 
 /// Returns the longest period in which requests could be dropped, and the pod responsible. Stale conntrack entries can
 /// repeat such a period, so among periods of nearly equal length the earliest is returned.
-pub(crate) fn longest_request_risk_period(trace: &Trace) -> Option<(Option<PodId>, TracePeriod)> {
+pub(crate) fn longest_request_loss_window(trace: &Trace) -> Option<(Option<PodId>, TracePeriod)> {
     let all = pair_into_periods(trace, |fact| match *fact {
         Fact::ExposureBegan { group, pod, loss } => Some(((group, pod, loss), true)),
         Fact::ExposureEnded { group, pod, loss } => Some(((group, pod, loss), false)),
@@ -97,13 +97,13 @@ pub(crate) fn longest_request_risk_period(trace: &Trace) -> Option<(Option<PodId
     });
     let longest = all.iter().map(|(_, period)| period.duration(trace)).max()?;
     let nearly_equal =
-        all.into_iter().filter(|(_, period)| period.duration(trace) + EQUAL_RISK_DURATION_TOLERANCE >= longest);
+        all.into_iter().filter(|(_, period)| period.duration(trace) + LOSS_WINDOW_LENGTH_TOLERANCE >= longest);
     nearly_equal.min_by_key(|(_, period)| period.start_event_index).map(|((_, pod, _), period)| (pod, period))
 }
 
 /// If the event starts (`true`) or ends an outage of a component that passes on the status of pods on node `host`,
 /// returns that component. These are the node's kubelet, kube-controller-manager and all proxies.
-fn propagator_availability_change(fact: &Fact, host: Option<NodeId>) -> Option<(PodStatusPropagator, bool)> {
+fn component_outage_start_or_end(fact: &Fact, host: Option<NodeId>) -> Option<(EndpointPropagationComponent, bool)> {
     match *fact {
         Fact::ClientServed { client, served } => {
             let propagates = match client {
@@ -111,13 +111,13 @@ fn propagator_availability_change(fact: &Fact, host: Option<NodeId>) -> Option<(
                 ClientKind::Proxy(_) | ClientKind::Router(..) => true,
                 ClientKind::Elected(..) | ClientKind::Operator(_) => false,
             };
-            propagates.then_some((PodStatusPropagator::Client(client), !served))
+            propagates.then_some((EndpointPropagationComponent::Client(client), !served))
         }
         Fact::LeaseLost { component: Component::ControllerManager, .. } => {
-            Some((PodStatusPropagator::ControllerManager, true))
+            Some((EndpointPropagationComponent::ControllerManager, true))
         }
         Fact::LeaseTaken { component: Component::ControllerManager, .. } => {
-            Some((PodStatusPropagator::ControllerManager, false))
+            Some((EndpointPropagationComponent::ControllerManager, false))
         }
         _ => None,
     }

@@ -11,7 +11,7 @@ const PDB_STATUS_LAG: Span = Span::secs(1);
 
 /// Tracks injected faults and recent pod failures, to tell whether a fault or the upgrade caused a pod's removal.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct PodRemovalAttribution {
+pub(crate) struct FaultInducedPodRemovals {
     /// Every fault injection so far, in time order.
     pub(crate) injections: Vec<(FaultId, Occurrence)>,
     /// The simulation event of the latest admitted eviction.
@@ -22,13 +22,13 @@ pub(crate) struct PodRemovalAttribution {
     recent_pod_failures: Vec<(AppId, Time)>,
 }
 
-impl PodRemovalAttribution {
+impl FaultInducedPodRemovals {
     pub(super) fn record_eviction(&mut self, occurrence: Occurrence) {
         self.last_eviction_event = Some(occurrence.event);
     }
 
     /// Records that a healthy pod of `app` failed, as opposed to being removed by the upgrade.
-    pub(super) fn record_failure(&mut self, app: AppId, now: Time) {
+    pub(super) fn record_pod_failure(&mut self, app: AppId, now: Time) {
         if !self.injections.is_empty() {
             self.recent_pod_failures.retain(|(_, at)| now.since(*at) <= PDB_STATUS_LAG);
             self.recent_pod_failures.push((app, now));
@@ -44,7 +44,7 @@ impl PodRemovalAttribution {
 
     /// Returns how many pods of `apps` failed so shortly before an eviction that the PDB's status could not show it
     /// yet. Zero if the event `occurrence` is not an eviction.
-    pub(super) fn pod_failures_racing_eviction(&self, apps: &[AppId], occurrence: Occurrence) -> u32 {
+    pub(super) fn count_failures_just_before_eviction(&self, apps: &[AppId], occurrence: Occurrence) -> u32 {
         let races = |(app, at): &&(AppId, Time)| apps.contains(app) && occurrence.at.since(*at) <= PDB_STATUS_LAG;
         let is_eviction = self.last_eviction_event == Some(occurrence.event);
         if is_eviction { self.recent_pod_failures.iter().filter(races).count() as u32 } else { 0 }

@@ -240,7 +240,7 @@ fn describe_operator_event(fact: &Fact, names: &DisplayNames) -> Option<String> 
 }
 
 /// Describes a trace event about a pod, node, control-plane process, request, launch, API client or operator.
-fn try_each_event_describer(fact: &Fact, names: &DisplayNames) -> Option<String> {
+fn describe_categorized_event(fact: &Fact, names: &DisplayNames) -> Option<String> {
     describe_pod_event(fact, names)
         .or_else(|| describe_node_event(fact, names))
         .or_else(|| describe_control_plane_event(fact))
@@ -252,7 +252,7 @@ fn try_each_event_describer(fact: &Fact, names: &DisplayNames) -> Option<String>
 
 /// Describes a trace event in one sentence.
 pub fn fact(fact: &Fact, names: &DisplayNames) -> String {
-    if let Some(words) = try_each_event_describer(fact, names) {
+    if let Some(words) = describe_categorized_event(fact, names) {
         return words;
     }
     match *fact {

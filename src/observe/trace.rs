@@ -35,7 +35,7 @@ pub struct DisplayNames {
 impl DisplayNames {
     /// Returns the workload that answers a client group's requests, and the workload that the clients connect to (such
     /// as an ingress controller). Parses the group's name: `BACKEND/GROUP` or `BACKEND/GROUP via PROXY`.
-    pub(super) fn backend_and_entry_workloads(&self, group: GroupId) -> Option<[AppId; 2]> {
+    pub(super) fn backend_and_proxy_workloads(&self, group: GroupId) -> Option<[AppId; 2]> {
         let (backend, rest) = self.groups.get(group)?.split_once('/')?;
         let entry = rest.split_once(" via ").map_or(backend, |(_, entry)| entry);
         let find = |name: &str| self.apps.entries().find(|(_, known)| *known == name).map(|(app, _)| app);

@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn the_core_fault_set_is_four_of_the_independent_kinds() {
+    fn the_fault_kind_set_named_core_is_a_four_kind_subset_of_the_set_named_independent() {
         let core = resolved_fault_kind_names(&["core"]);
         assert_eq!(core, ["node-power-off", "etcd-member-stop", "api-server-crash", "controller-manager-crash"]);
         let independent = resolved_fault_kind_names(&["independent"]);

@@ -62,7 +62,7 @@ pub static CATALOG: &[StaticCheck] = &[
     StaticCheck {
         name: "pre-stop-fills-grace",
         about: "A preStop hook uses up the whole termination grace period.",
-        check: check_pre_stop_fills_grace,
+        check: check_pre_stop_uses_up_grace_period,
     },
     StaticCheck {
         name: "ignores-sigterm",
@@ -242,7 +242,7 @@ fn check_no_pre_stop(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     })
 }
 
-fn check_pre_stop_fills_grace(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
+fn check_pre_stop_uses_up_grace_period(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     check_workloads_with_clients(index, Cause::PreStopUsesUpGracePeriod, |_, app| {
         (!app.pre_stop.is_zero() && app.pre_stop >= app.grace).then(|| {
             format!(
@@ -416,7 +416,7 @@ fn check_operator_pdbs(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
 }
 
 fn check_app_quorums(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    check_replicated_apps(index, operators::quorum_weakness_cause, "can lose its quorum")
+    check_replicated_apps(index, operators::why_drains_can_break_quorum, "can lose its quorum")
 }
 
 fn check_eviction_webhooks(index: &ScenarioIndex<'_>) -> MessagesWithFixes {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::reference::reference;
 use crate::base::{Collect, DynSort};
-use crate::observe::propagation_outage::{PropagationOutage, longest_request_risk_period};
+use crate::observe::propagation_outage::{EndpointPropagationOutage, longest_request_loss_window};
 use crate::observe::trace::{Record, Trace};
 use crate::observe::{laws, tell};
 use crate::sim::FinishedRun;
@@ -50,11 +50,11 @@ fn events_before_violation(finished: &FinishedRun, reason: &Reason) -> Vec<Causa
         return chain_to_first_violation(finished, reason);
     };
     // Explain the longest period at risk of dropping requests. The first one often lasts under a millisecond.
-    let mut steps = match longest_request_risk_period(trace) {
+    let mut steps = match longest_request_loss_window(trace) {
         Some((_, period)) => causal_chain(trace, period.start_event_index),
         None => chain_to_first_violation(finished, reason),
     };
-    if let Some(outage) = PropagationOutage::find_in(trace) {
+    if let Some(outage) = EndpointPropagationOutage::find_in(trace) {
         steps.extend(explain_longest_period_at_risk(trace, outage));
     }
     steps
@@ -106,8 +106,8 @@ fn causal_chain_step(trace: &Trace, record_index: usize, depth: usize) -> Causal
 
 /// Explains a period at risk of dropping requests that an outage prolonged. Names the component that could not pass on
 /// pod status updates, why it was down, and when the outage and the risk ended.
-fn explain_longest_period_at_risk(trace: &Trace, found: PropagationOutage) -> Vec<CausalStep> {
-    let PropagationOutage { risk_period, outage_period } = found;
+fn explain_longest_period_at_risk(trace: &Trace, found: EndpointPropagationOutage) -> Vec<CausalStep> {
+    let EndpointPropagationOutage { risk_period, outage_period } = found;
     let text = format!(
         "the longest period at risk of dropping requests lasted {:.1} s; during that period:",
         risk_period.duration(trace).as_secs_f64()

@@ -46,11 +46,11 @@ pub use ask::{
     UnknownInvariant as UnknownLaw,
 };
 pub use assess::violations::Violations;
-pub(crate) use explore::screening::FaultSampleScreening;
+pub(crate) use explore::screening::SampleFaultsBeforeFullSearch;
 pub use options::{
     InjectionCoverage, InjectionCoverage as Reach, SearchOptions, SearchOptions as Manner, Shard, Shard as Part,
 };
-pub(crate) use proof::search::prove_with_screening;
+pub(crate) use proof::search::prove_with_optional_fault_sample;
 pub use proof::search::{prove, prove_within};
 pub use report::Proof;
 pub use runs::batch::{ExecOptions, ExecOptions as Work, Journal, NoJournal, SearchFailure, SearchFailure as Failed};

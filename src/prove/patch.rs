@@ -58,7 +58,7 @@ use super::runs::batch::{
 use crate::base::{Collect, DynSort, Version};
 use crate::config::Setting;
 use crate::import::patch::{
-    APPLY_SCRIPT_FILE_NAME, PatchDraft, PatchOutcome, SettingChangeRequest, patch_folder_files, plan_patches,
+    APPLY_SCRIPT_FILE_NAME, PatchOutcome, PlannedPatches, SettingChangeRequest, patch_folder_files, plan_patches,
 };
 use crate::import::{Imported, InputFiles, Options, UnusableInput, import};
 use crate::scenario::{self, Scenario};
@@ -81,7 +81,7 @@ pub struct Patch {
     /// The workloads whose pods are replaced when the patch is applied, such as `Deployment shop/web`.
     pub restarts: Vec<String>,
     #[serde(skip)]
-    draft: PatchDraft,
+    draft: PlannedPatches,
 }
 
 /// A suggested fix that the manifest patch cannot make, so the user must apply it by hand.
@@ -171,7 +171,7 @@ impl Patch {
         Patch::from_draft(advice, plan_patches(files, &options, version, &requests).unwrap_or_default())
     }
 
-    fn from_draft(advice: &Advice, draft: PatchDraft) -> Patch {
+    fn from_draft(advice: &Advice, draft: PlannedPatches) -> Patch {
         let (mut included, mut manual) = (Vec::new(), Vec::new());
         for (index, change) in advice.changes.iter().enumerate() {
             let instruction = match draft.outcomes.get(index) {
@@ -322,7 +322,7 @@ impl PatchTrial {
         seeds: u64,
         runner: &BatchRunner<'_, '_>,
     ) -> Result<PatchTrial, SearchFailure> {
-        let (stop, over) = (runner.stop_flag(), runner.timeout_callback());
+        let (stop, over) = (runner.stop_flag(), runner.is_out_of_time_callback());
         runner.report_progress("testing the patched manifests", 0, seeds);
 
         let review = catch_enumerated_run_failure(|| AssumptionReview::new(scenario, ENUMERATED_SEED, Some(stop)))?;
@@ -337,7 +337,7 @@ impl PatchTrial {
         let samples: Vec<SeedResult> =
             runner.map_parallel(&all, sample).into_iter().filter_map(Result::transpose).collect::<Result<_, _>>()?;
         let reviewed = |seed| {
-            let progress = runner.work_for_nested_search().progress;
+            let progress = runner.exec_options().progress;
             let run = || review::run_with_progress(scenario, seed, RunOptions::cancellable(stop), progress);
             catch_run_failure(seed, Vec::new, run).map(|it| it.outcome)
         };

@@ -29,7 +29,10 @@ impl TargetedFault {
 
     /// Every combination of kind and target, except for nodes that only run the simulated clients. A fault there says
     /// nothing about the upgrade.
-    pub(in crate::prove) fn excluding_client_nodes(kinds: &[&'static FaultEntry], spec: &Spec) -> Vec<TargetedFault> {
+    pub(in crate::prove) fn all_except_on_load_generator_nodes(
+        kinds: &[&'static FaultEntry],
+        spec: &Spec,
+    ) -> Vec<TargetedFault> {
         let measures = |pool: PoolId| {
             let of = &spec.pools[pool];
             !of.runs_apps && !of.upgrade && spec.groups.iter().any(|group| group.place == ClientPlacement::Pool(pool))
@@ -53,7 +56,10 @@ impl TargetedFault {
             (FaultTarget::Pod { app, .. }, FaultTarget::Pod { app: other, .. }) => app == other,
             _ => target == other,
         };
-        let all = TargetedFault::excluding_client_nodes(&[kind], spec).iter().map(|fault| fault.target).collect_vec();
+        let all = TargetedFault::all_except_on_load_generator_nodes(&[kind], spec)
+            .iter()
+            .map(|fault| fault.target)
+            .collect_vec();
         let alike = all.into_iter().filter(|other| same(*other)).collect_vec();
         if alike.is_empty() { vec![target] } else { alike }
     }

@@ -13,18 +13,18 @@ pub(super) const RISK_WINDOWS_PROGRESS_LABEL: &str = "measuring vulnerable windo
 /// The progress label while fixes for flaws (avoidable harm from faults) are tested.
 pub(super) const FIX_TEST_PROGRESS_LABEL: &str = "testing fixes";
 
-const SAMPLING_STAGE_PREFIX: &str = "random runs";
+const RANDOM_RUNS_PROGRESS_LABEL_PREFIX: &str = "random runs";
 
 /// The progress label while random seeds are simulated with this many random faults.
 pub(super) fn sampling_stage_name(fault_count: u32) -> String {
     match fault_count {
-        0 => format!("{SAMPLING_STAGE_PREFIX} without faults"),
-        1 => format!("{SAMPLING_STAGE_PREFIX} with 1 fault"),
-        _ => format!("{SAMPLING_STAGE_PREFIX} with {fault_count} faults"),
+        0 => format!("{RANDOM_RUNS_PROGRESS_LABEL_PREFIX} without faults"),
+        1 => format!("{RANDOM_RUNS_PROGRESS_LABEL_PREFIX} with 1 fault"),
+        _ => format!("{RANDOM_RUNS_PROGRESS_LABEL_PREFIX} with {fault_count} faults"),
     }
 }
 
 /// Whether this progress label is of a search stage that samples seeds. It may stop before its reported total.
 pub fn is_sampling(stage: &str) -> bool {
-    stage.starts_with(SAMPLING_STAGE_PREFIX)
+    stage.starts_with(RANDOM_RUNS_PROGRESS_LABEL_PREFIX)
 }

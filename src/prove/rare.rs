@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use super::assess::cost::to_nanos;
 use super::assess::weighing::poisson_pmf;
-use super::report::count_phrase;
+use super::report::format_count_with_noun;
 use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_run_failure, run_seed};
 use super::{probability, progress};
 use crate::base::{Collect, DynSort, Name, Span, Time};
@@ -20,7 +20,7 @@ use crate::fault::Trigger;
 use crate::observe::laws;
 use crate::scenario::Scenario;
 use crate::sim::outcome::{ScenarioId, Verdict};
-use crate::sim::{FixedInjectionTimes, MODEL_VERSION, Simulation};
+use crate::sim::{MODEL_VERSION, PredeterminedFaultInjectionTimes, Simulation};
 use crate::statistics::Interval;
 use crate::statistics::binomial::clopper_pearson;
 use crate::statistics::splitting::{self, LevelCounts, RareProcess, Replicate};
@@ -33,9 +33,9 @@ pub use self::{
 
 /// The limit on intermediate thresholds in multilevel splitting (rare-event sampling). More thresholds cost more runs
 /// than they save.
-const MAX_SPLITTING_LEVELS: u32 = 12;
+const MAX_MULTILEVEL_SPLITTING_THRESHOLDS: u32 = 12;
 /// The highest expected number of faults per upgrade for which each number of faults is sampled separately.
-const MAX_MEAN_FAULTS_FOR_COUNT_SAMPLING: f64 = 1.0;
+const MAX_MEAN_FAULTS_TO_STRATIFY_BY_COUNT: f64 = 1.0;
 /// The highest number of faults per upgrade that is sampled. Higher numbers have a probability below 1e-14.
 const MAX_SAMPLED_FAULT_COUNT: u32 = 16;
 /// Higher numbers of faults are not sampled once their total probability is below this fraction of the estimate's upper
@@ -113,7 +113,7 @@ impl RareEvent {
     }
 
     /// How far a healthy cluster is from the rare event: the number of etcd members or pods that must fail.
-    fn for_healthy_cluster(self, scenario: &Scenario) -> u32 {
+    fn failures_needed_in_healthy_cluster(self, scenario: &Scenario) -> u32 {
         match self {
             // The number of etcd members that must fail for quorum to be lost.
             RareEvent::EtcdQuorum => (scenario.spec.control_plane.replicas - 1) / 2 + 1,
@@ -122,7 +122,7 @@ impl RareEvent {
     }
 
     /// The closest that the run has come to the rare event so far, as the number of further failures needed.
-    fn smallest_reached_in_run(self, run: &Simulation) -> u32 {
+    fn min_further_failures_needed_in_run(self, run: &Simulation) -> u32 {
         match self {
             RareEvent::EtcdQuorum => u32::try_from(run.fewest_spare_members() + 1).unwrap_or(0),
             RareEvent::ReadyPods(app) => run.fewest_ready(app),
@@ -224,7 +224,7 @@ impl RareProcess for MultilevelSplittingModel<'_> {
         }
         let (near, seed) = (self.level_thresholds[level - 1], state.seed());
         let reached = catch_run_failure(seed, Vec::new, || {
-            state.reach(self.scenario, |run| self.distance_metric.smallest_reached_in_run(run) <= near)
+            state.reach(self.scenario, |run| self.distance_metric.min_further_failures_needed_in_run(run) <= near)
         })?;
         reached.ok_or(SearchFailure::Limit { events: self.scenario.limits.events, seed })
     }
@@ -257,10 +257,10 @@ pub fn estimate(
     exec: &mut ExecOptions<'_>,
 ) -> Result<RareEstimate, SearchFailure> {
     let runner = BatchRunner::new(exec)?;
-    let rates = FaultRates::for_scenario(scenario, &runner)?;
-    let (estimator, figures) = match rates.expected_faults() <= MAX_MEAN_FAULTS_FOR_COUNT_SAMPLING {
+    let rates = RecurringFaultRates::for_scenario(scenario, &runner)?;
+    let (estimator, figures) = match rates.expected_faults() <= MAX_MEAN_FAULTS_TO_STRATIFY_BY_COUNT {
         true => (Estimator::ByFaultCount, estimate_by_fault_count(&rates, options, &runner)?),
-        false => (Estimator::Splitting, estimate_by_splitting(scenario, options, &runner)?),
+        false => (Estimator::Splitting, estimate_by_multilevel_splitting(scenario, options, &runner)?),
     };
     Ok(RareEstimate { found: build_rare_event_result(scenario, options, figures), estimator })
 }
@@ -273,7 +273,7 @@ struct RareEventProbability {
 }
 
 /// The faults of a scenario that recur at random (`every`), with their expected counts during the upgrade.
-struct FaultRates<'a> {
+struct RecurringFaultRates<'a> {
     scenario: &'a Scenario,
     period: Span,
     /// The expected number of injections of each of the scenario's faults during one run. 0 for a fault that does not
@@ -281,8 +281,11 @@ struct FaultRates<'a> {
     expected_arrivals: Vec<f64>,
 }
 
-impl<'a> FaultRates<'a> {
-    fn for_scenario(scenario: &'a Scenario, runner: &BatchRunner<'_, '_>) -> Result<FaultRates<'a>, SearchFailure> {
+impl<'a> RecurringFaultRates<'a> {
+    fn for_scenario(
+        scenario: &'a Scenario,
+        runner: &BatchRunner<'_, '_>,
+    ) -> Result<RecurringFaultRates<'a>, SearchFailure> {
         let mut quiet = scenario.clone();
         quiet.faults.retain(|fault| !matches!(fault.trigger, Trigger::Every(_)));
         let length = Span::nanos(to_nanos(run_seed(&quiet, 1, false, runner.stop_flag())?.outcome.sim_seconds));
@@ -295,7 +298,7 @@ impl<'a> FaultRates<'a> {
             Trigger::Every(mean) => period.as_secs_f64() / mean.as_secs_f64(),
             Trigger::At(_) | Trigger::Phase { .. } => 0.0,
         });
-        Ok(FaultRates { scenario, period, expected_arrivals: arrivals.collect_vec() })
+        Ok(RecurringFaultRates { scenario, period, expected_arrivals: arrivals.collect_vec() })
     }
 
     fn expected_faults(&self) -> f64 {
@@ -317,15 +320,15 @@ impl<'a> FaultRates<'a> {
         times.dyn_sort();
         let reached = catch_run_failure(seed, Vec::new, || {
             let mut run = Simulation::new(self.scenario, seed, false)?;
-            run.set_fixed_injection_times(FixedInjectionTimes { until: Time::ZERO + self.period, times });
-            run.reach(self.scenario, |run| distance.smallest_reached_in_run(run) == 0)
+            run.set_fixed_injection_times(PredeterminedFaultInjectionTimes { until: Time::ZERO + self.period, times });
+            run.reach(self.scenario, |run| distance.min_further_failures_needed_in_run(run) == 0)
         })?;
         reached.ok_or(SearchFailure::Limit { events: self.scenario.limits.events, seed })
     }
 }
 
 fn estimate_by_fault_count(
-    rates: &FaultRates<'_>,
+    rates: &RecurringFaultRates<'_>,
     options: &RareEventOptions,
     runner: &BatchRunner<'_, '_>,
 ) -> Result<RareEventProbability, SearchFailure> {
@@ -350,7 +353,7 @@ fn estimate_by_fault_count(
                 reached += u64::from(occurs?);
             }
         }
-        figures.levels.push(LevelFigures { what: count_phrase(faults, "fault"), runs, reached });
+        figures.levels.push(LevelFigures { what: format_count_with_noun(faults, "fault"), runs, reached });
         // Leave the fault-free runs out of the estimate unless the rare event occurred in one of them. They are too few
         // for a tight confidence interval, and would only widen the result. The printed report mentions this omission.
         if faults > 0 || reached > 0 {
@@ -371,12 +374,12 @@ fn estimate_by_fault_count(
     Ok(figures)
 }
 
-fn estimate_by_splitting(
+fn estimate_by_multilevel_splitting(
     scenario: &Scenario,
     options: &RareEventOptions,
     runner: &BatchRunner<'_, '_>,
 ) -> Result<RareEventProbability, SearchFailure> {
-    let levels = splitting_level_distances(options.distance.for_healthy_cluster(scenario));
+    let levels = multilevel_splitting_thresholds(options.distance.failures_needed_in_healthy_cluster(scenario));
     let model = MultilevelSplittingModel {
         scenario,
         distance_metric: options.distance,
@@ -407,8 +410,8 @@ fn estimate_by_splitting(
 
 /// The thresholds for multilevel splitting, as distances from the rare event. They descend from just below
 /// `healthy_distance` to 0.
-fn splitting_level_distances(healthy_distance: u32) -> Vec<u32> {
-    let count = healthy_distance.min(MAX_SPLITTING_LEVELS);
+fn multilevel_splitting_thresholds(healthy_distance: u32) -> Vec<u32> {
+    let count = healthy_distance.min(MAX_MULTILEVEL_SPLITTING_THRESHOLDS);
     (1..=count).map(|level| healthy_distance - healthy_distance * level / count.max(1)).collect_vec()
 }
 
@@ -447,11 +450,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn splitting_levels_descend_to_zero_in_at_most_twelve_steps() {
-        assert_eq!(splitting_level_distances(2), [1, 0]);
-        assert_eq!(splitting_level_distances(4), [3, 2, 1, 0]);
-        let many = splitting_level_distances(100);
+    fn multilevel_splitting_thresholds_descend_to_zero_in_at_most_twelve_steps() {
+        assert_eq!(multilevel_splitting_thresholds(2), [1, 0]);
+        assert_eq!(multilevel_splitting_thresholds(4), [3, 2, 1, 0]);
+        let many = multilevel_splitting_thresholds(100);
         assert_eq!((many.len(), many[0], many[11]), (12, 92, 0));
-        assert!(splitting_level_distances(0).is_empty());
+        assert!(multilevel_splitting_thresholds(0).is_empty());
     }
 }

@@ -99,7 +99,7 @@ pub struct Proof {
     pub over_after: Option<u64>,
     /// The name and totals of each batch of simulation runs, in order, for the proof certificate. The JSON output has
     /// only a summary of them: see [`ShortcutChecks`](super::shortcuts::ShortcutChecks).
-    #[serde(rename = "shortcuts", serialize_with = "super::explore::shortcuts::serialize_early_stop_check")]
+    #[serde(rename = "shortcuts", serialize_with = "super::explore::shortcuts::serialize_batches_as_shortcut_checks")]
     pub batches: Vec<(String, RunTotals)>,
     /// The flaws and residual risks (avoidable and unavoidable harm from faults) of each batch that found some, for a
     /// proof certificate.
@@ -283,7 +283,7 @@ impl ProofStage {
 
     /// Builds a stage from the runs with randomly timed faults that measured when the upgrade is vulnerable. They form
     /// a stage only if they failed although no other single fault did.
-    pub(super) fn from_vulnerable_window_runs(tally: RunTotals, aimed: u64) -> ProofStage {
+    pub(super) fn from_randomly_timed_fault_runs(tally: RunTotals, aimed: u64) -> ProofStage {
         ProofStage {
             rate: None,
             ..ProofStage::sampled(SamplingResult { faults: 1, tally, decision: None }, aimed, 0.5)
@@ -332,7 +332,7 @@ impl ProofStage {
     }
 }
 
-pub(in crate::prove) fn count_phrase(n: u32, thing: &str) -> String {
+pub(in crate::prove) fn format_count_with_noun(n: u32, thing: &str) -> String {
     match n {
         0 => format!("no {thing}"),
         1 => format!("1 {thing}"),

@@ -12,13 +12,13 @@ use crate::config::{InputLocation, Item, Reader, SourceId, Table, Value};
 
 pub(crate) const ASSUMED_TABLE_KEY: &str = "assumed";
 /// The key of an `[assumed]` entry that lists the workloads, client groups or node pools that the entry applies to.
-const ASSUMPTION_APPLIES_TO_KEY: &str = "of";
+const ASSUMED_ENTRY_SUBJECTS_KEY: &str = "of";
 /// The key of the `[strategy]` table, and also the name by which `[assumed]` refers to that table.
 const STRATEGY_TABLE_KEY: &str = "strategy";
 
 /// A kind of value that rollproof must guess if the imported Kubernetes manifests do not give it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum AssumptionTopic {
+pub(crate) enum AssumedValueKind {
     Strategy,
     NodeCount,
     NodeSize,
@@ -29,12 +29,12 @@ pub(crate) enum AssumptionTopic {
     StartUp,
     KeepAlive,
     RequestRate,
-    Replication(ReplicationTopic),
+    Replication(AssumedReplicationValueKind),
 }
 
 /// A setting of a replicated application that rollproof must guess if the imported manifests do not give it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ReplicationTopic {
+pub(crate) enum AssumedReplicationValueKind {
     CatchUpTime,
     SwitchoverTime,
     FailoverTime,
@@ -43,106 +43,110 @@ pub(crate) enum ReplicationTopic {
 }
 
 /// How one guessed replication setting is named in `[assumed]`, in the scenario's keys and in messages.
-pub(crate) struct ReplicationTopicInfo {
+pub(crate) struct AssumedReplicationValueNames {
     pub(crate) id: &'static str,
     pub(crate) keys: &'static [&'static str; 1],
     /// A noun phrase for messages, such as "the time to replace a lost leader".
     pub(crate) description: &'static str,
 }
 
-impl ReplicationTopic {
-    pub(crate) const fn id_keys_and_noun(self) -> ReplicationTopicInfo {
+impl AssumedReplicationValueKind {
+    pub(crate) const fn names_and_description(self) -> AssumedReplicationValueNames {
         let (id, keys, noun) = match self {
-            ReplicationTopic::CatchUpTime => ("catch-up", &["catch_up"], "the time for a restarted member to catch up"),
-            ReplicationTopic::SwitchoverTime => {
+            AssumedReplicationValueKind::CatchUpTime => {
+                ("catch-up", &["catch_up"], "the time for a restarted member to catch up")
+            }
+            AssumedReplicationValueKind::SwitchoverTime => {
                 ("switchover-time", &["switchover_time"], "the time to hand over the leadership")
             }
-            ReplicationTopic::FailoverTime => {
+            AssumedReplicationValueKind::FailoverTime => {
                 ("failover-time", &["failover_time"], "the time to replace a lost leader")
             }
-            ReplicationTopic::ClientRetry => ("client-retry", &["client_retry"], "the time for which clients retry"),
-            ReplicationTopic::DataCopies => ("copies", &["copies"], "the number of copies of the data"),
+            AssumedReplicationValueKind::ClientRetry => {
+                ("client-retry", &["client_retry"], "the time for which clients retry")
+            }
+            AssumedReplicationValueKind::DataCopies => ("copies", &["copies"], "the number of copies of the data"),
         };
-        ReplicationTopicInfo { id, keys, description: noun }
+        AssumedReplicationValueNames { id, keys, description: noun }
     }
 }
 
-impl AssumptionTopic {
-    pub(crate) const ALL: [AssumptionTopic; 15] = [
-        AssumptionTopic::Strategy,
-        AssumptionTopic::NodeCount,
-        AssumptionTopic::NodeSize,
-        AssumptionTopic::LoadBalancer,
-        AssumptionTopic::PreStop,
-        AssumptionTopic::Lameduck,
-        AssumptionTopic::Sigterm,
-        AssumptionTopic::StartUp,
-        AssumptionTopic::KeepAlive,
-        AssumptionTopic::RequestRate,
-        AssumptionTopic::Replication(ReplicationTopic::CatchUpTime),
-        AssumptionTopic::Replication(ReplicationTopic::SwitchoverTime),
-        AssumptionTopic::Replication(ReplicationTopic::FailoverTime),
-        AssumptionTopic::Replication(ReplicationTopic::ClientRetry),
-        AssumptionTopic::Replication(ReplicationTopic::DataCopies),
+impl AssumedValueKind {
+    pub(crate) const ALL: [AssumedValueKind; 15] = [
+        AssumedValueKind::Strategy,
+        AssumedValueKind::NodeCount,
+        AssumedValueKind::NodeSize,
+        AssumedValueKind::LoadBalancer,
+        AssumedValueKind::PreStop,
+        AssumedValueKind::Lameduck,
+        AssumedValueKind::Sigterm,
+        AssumedValueKind::StartUp,
+        AssumedValueKind::KeepAlive,
+        AssumedValueKind::RequestRate,
+        AssumedValueKind::Replication(AssumedReplicationValueKind::CatchUpTime),
+        AssumedValueKind::Replication(AssumedReplicationValueKind::SwitchoverTime),
+        AssumedValueKind::Replication(AssumedReplicationValueKind::FailoverTime),
+        AssumedValueKind::Replication(AssumedReplicationValueKind::ClientRetry),
+        AssumedValueKind::Replication(AssumedReplicationValueKind::DataCopies),
     ];
 
     /// The name of this kind of assumed value: its key in `[assumed]`, and its `id` in JSON.
     pub(crate) const fn id(self) -> &'static str {
         match self {
-            AssumptionTopic::Strategy => "strategy",
-            AssumptionTopic::NodeCount => "node-count",
-            AssumptionTopic::NodeSize => "node-size",
-            AssumptionTopic::LoadBalancer => "load-balancer",
-            AssumptionTopic::PreStop => "pre-stop",
-            AssumptionTopic::Lameduck => "lameduck",
-            AssumptionTopic::Sigterm => "sigterm",
-            AssumptionTopic::StartUp => "start-up",
-            AssumptionTopic::KeepAlive => "keep-alive",
-            AssumptionTopic::RequestRate => "request-rate",
-            AssumptionTopic::Replication(topic) => topic.id_keys_and_noun().id,
+            AssumedValueKind::Strategy => "strategy",
+            AssumedValueKind::NodeCount => "node-count",
+            AssumedValueKind::NodeSize => "node-size",
+            AssumedValueKind::LoadBalancer => "load-balancer",
+            AssumedValueKind::PreStop => "pre-stop",
+            AssumedValueKind::Lameduck => "lameduck",
+            AssumedValueKind::Sigterm => "sigterm",
+            AssumedValueKind::StartUp => "start-up",
+            AssumedValueKind::KeepAlive => "keep-alive",
+            AssumedValueKind::RequestRate => "request-rate",
+            AssumedValueKind::Replication(topic) => topic.names_and_description().id,
         }
     }
 
     pub(crate) const fn scenario_keys(self) -> &'static [&'static str] {
         match self {
-            AssumptionTopic::Strategy => &["name"],
-            AssumptionTopic::NodeCount => &["count"],
-            AssumptionTopic::NodeSize => &["cpu", "memory"],
-            AssumptionTopic::LoadBalancer => &["preset"],
-            AssumptionTopic::PreStop => &["pre_stop"],
-            AssumptionTopic::Lameduck => &["lameduck"],
-            AssumptionTopic::Sigterm => &["on_sigterm"],
-            AssumptionTopic::StartUp => &["start_up"],
-            AssumptionTopic::KeepAlive => &["connections", "idempotent"],
-            AssumptionTopic::RequestRate => &["rps"],
-            AssumptionTopic::Replication(topic) => topic.id_keys_and_noun().keys,
+            AssumedValueKind::Strategy => &["name"],
+            AssumedValueKind::NodeCount => &["count"],
+            AssumedValueKind::NodeSize => &["cpu", "memory"],
+            AssumedValueKind::LoadBalancer => &["preset"],
+            AssumedValueKind::PreStop => &["pre_stop"],
+            AssumedValueKind::Lameduck => &["lameduck"],
+            AssumedValueKind::Sigterm => &["on_sigterm"],
+            AssumedValueKind::StartUp => &["start_up"],
+            AssumedValueKind::KeepAlive => &["connections", "idempotent"],
+            AssumedValueKind::RequestRate => &["rps"],
+            AssumedValueKind::Replication(topic) => topic.names_and_description().keys,
         }
     }
 
     /// Returns the tables of `root` that can hold this kind of guessed value: workloads, client groups, node pools or
     /// `[strategy]`. Each comes with the name by which `[assumed]` refers to it.
-    pub(crate) fn applicable_tables(self, root: &mut Table) -> Vec<(String, &mut Table)> {
+    pub(crate) fn tables_that_can_hold_value(self, root: &mut Table) -> Vec<(String, &mut Table)> {
         match self {
-            AssumptionTopic::Strategy => root
+            AssumedValueKind::Strategy => root
                 .child_table_mut(STRATEGY_TABLE_KEY)
                 .map(|table| (STRATEGY_TABLE_KEY.to_owned(), table))
                 .into_iter()
                 .collect_vec(),
-            AssumptionTopic::NodeCount | AssumptionTopic::NodeSize => {
+            AssumedValueKind::NodeCount | AssumedValueKind::NodeSize => {
                 let pools = root.tables_in_array_mut("node_pool");
                 pools.filter_map(|pool| Some((pool.get("name")?.as_str()?.to_owned(), pool))).collect_vec()
             }
-            AssumptionTopic::PreStop
-            | AssumptionTopic::Lameduck
-            | AssumptionTopic::Sigterm
-            | AssumptionTopic::StartUp => named_child_tables_mut(root, "app").collect_vec(),
-            AssumptionTopic::LoadBalancer => named_child_tables_mut(root, "app")
+            AssumedValueKind::PreStop
+            | AssumedValueKind::Lameduck
+            | AssumedValueKind::Sigterm
+            | AssumedValueKind::StartUp => named_child_tables_mut(root, "app").collect_vec(),
+            AssumedValueKind::LoadBalancer => named_child_tables_mut(root, "app")
                 .filter_map(|(name, app)| Some((name, app.child_table_mut("load_balancer")?)))
                 .collect_vec(),
-            AssumptionTopic::Replication(_) => named_child_tables_mut(root, "app")
+            AssumedValueKind::Replication(_) => named_child_tables_mut(root, "app")
                 .filter_map(|(name, app)| Some((name, app.child_table_mut("replication")?)))
                 .collect_vec(),
-            AssumptionTopic::KeepAlive | AssumptionTopic::RequestRate => named_child_tables_mut(root, "app")
+            AssumedValueKind::KeepAlive | AssumedValueKind::RequestRate => named_child_tables_mut(root, "app")
                 .flat_map(|(name, app)| {
                     named_child_tables_mut(app, "traffic").map(move |(group, it)| (format!("{name}/{group}"), it))
                 })
@@ -154,7 +158,7 @@ impl AssumptionTopic {
 /// One entry of `[assumed]`: values that were guessed because the imported manifests lack them, and where they apply.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct AssumedValuesEntry {
-    pub(crate) topic: AssumptionTopic,
+    pub(crate) topic: AssumedValueKind,
     /// Each scenario key whose value was guessed, with that value as TOML.
     pub(crate) values: Vec<(&'static str, String)>,
     /// The names of the workloads, client groups or node pools for which the values were guessed. Never empty.
@@ -172,14 +176,14 @@ fn named_child_tables_mut<'t>(
 
 /// Removes the `[assumed]` entries for keys that the user has set since their values were guessed. A value that is not
 /// from the scenario `file`, such as a `--set` override, counts as set even if it equals the guess. Malformed entries
-/// are left for [`read_assumptions`] to report.
-pub(super) fn drop_overridden_assumptions(root: &mut Table, file: Option<SourceId>) {
+/// are left for [`read_assumed_values_table`] to report.
+pub(super) fn drop_assumed_values_set_by_user(root: &mut Table, file: Option<SourceId>) {
     let Some(mut assumed) = root.child_table_mut(ASSUMED_TABLE_KEY).cloned() else { return };
     let is_override =
         |value: &Value| matches!((value.place, file), (InputLocation::At(from, _), Some(file)) if from != file);
-    for topic in AssumptionTopic::ALL {
+    for topic in AssumedValueKind::ALL {
         let Some(entries) = assumed.get_mut(topic.id()).and_then(Value::as_array_mut) else { continue };
-        let subjects = topic.applicable_tables(root).into_iter().collect_map();
+        let subjects = topic.tables_that_can_hold_value(root).into_iter().collect_map();
         entries.retain_mut(|entry| {
             let Some(entry) = entry.as_table_mut() else { return true };
             let values = topic.scenario_keys().iter().map(|key| entry.get(key).map(printed_value)).collect_vec();
@@ -191,12 +195,12 @@ pub(super) fn drop_overridden_assumptions(root: &mut Table, file: Option<SourceI
                     })
                 })
             };
-            match entry.get_mut(ASSUMPTION_APPLIES_TO_KEY).and_then(Value::as_array_mut) {
+            match entry.get_mut(ASSUMED_ENTRY_SUBJECTS_KEY).and_then(Value::as_array_mut) {
                 Some(names) => {
                     names.retain(|name| name.as_str().is_none_or(is_unchanged));
                     !names.is_empty()
                 }
-                None => topic != AssumptionTopic::Strategy || is_unchanged(STRATEGY_TABLE_KEY),
+                None => topic != AssumedValueKind::Strategy || is_unchanged(STRATEGY_TABLE_KEY),
             }
         });
     }
@@ -207,31 +211,31 @@ pub(super) fn drop_overridden_assumptions(root: &mut Table, file: Option<SourceI
 }
 
 /// Whether `[assumed]` lists the upgrade strategy, which means that it was guessed and not chosen by the user.
-pub(super) fn is_strategy_assumed(root: &Table) -> bool {
+pub(super) fn is_strategy_listed_as_assumed(root: &Table) -> bool {
     root.child_table(ASSUMED_TABLE_KEY).is_some_and(|assumed| assumed.get(STRATEGY_TABLE_KEY).is_some())
 }
 
-pub(super) fn read_assumptions(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec<AssumedValuesEntry> {
+pub(super) fn read_assumed_values_table(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec<AssumedValuesEntry> {
     let Some(mut reader) = item.table() else { return Vec::new() };
     ctx.resolved_toml.write_table_header("[assumed]");
     let mut all = Vec::new();
-    for topic in AssumptionTopic::ALL {
+    for topic in AssumedValueKind::ALL {
         let entries = reader.optional(topic.id());
         ctx.resolved_toml.write_key_if_set(topic.id(), &entries);
-        all.extend(entries.tables().into_iter().map(|reader| read_assumption(topic, reader)));
+        all.extend(entries.tables().into_iter().map(|reader| read_assumed_values_entry(topic, reader)));
     }
     reader.finish();
     all
 }
 
-fn read_assumption(topic: AssumptionTopic, mut reader: Reader<'_>) -> AssumedValuesEntry {
+fn read_assumed_values_entry(topic: AssumedValueKind, mut reader: Reader<'_>) -> AssumedValuesEntry {
     let values =
         topic.scenario_keys().iter().filter_map(|key| Some((*key, printed_value(reader.required(key).value()?))));
     let values = values.collect_vec();
-    let of = match topic == AssumptionTopic::Strategy {
+    let of = match topic == AssumedValueKind::Strategy {
         true => vec![STRATEGY_TABLE_KEY.to_owned()],
         false => reader
-            .required(ASSUMPTION_APPLIES_TO_KEY)
+            .required(ASSUMED_ENTRY_SUBJECTS_KEY)
             .items()
             .iter()
             .filter_map(Item::string)
@@ -242,28 +246,30 @@ fn read_assumption(topic: AssumptionTopic, mut reader: Reader<'_>) -> AssumedVal
     AssumedValuesEntry { topic, values, applies_to: of }
 }
 
-const fn topic_description(topic: AssumptionTopic) -> &'static str {
+const fn describe_assumed_value_kind(topic: AssumedValueKind) -> &'static str {
     match topic {
-        AssumptionTopic::Strategy => "which tool upgrades the cluster",
-        AssumptionTopic::NodeCount => "the number of nodes in a node pool",
-        AssumptionTopic::NodeSize => "the allocatable CPU and memory of a pool's nodes",
-        AssumptionTopic::LoadBalancer => "the type of a workload's load balancer",
-        AssumptionTopic::PreStop => "the duration of a workload's preStop hook",
-        AssumptionTopic::Lameduck => "how long a workload keeps serving after SIGTERM",
-        AssumptionTopic::Sigterm => "how a workload handles SIGTERM",
-        AssumptionTopic::StartUp => "how long a workload's pods take to start serving",
-        AssumptionTopic::KeepAlive => "whether clients reuse connections and can safely resend requests",
-        AssumptionTopic::RequestRate => "how many requests per second clients send to a workload",
-        AssumptionTopic::Replication(topic) => topic.id_keys_and_noun().description,
+        AssumedValueKind::Strategy => "which tool upgrades the cluster",
+        AssumedValueKind::NodeCount => "the number of nodes in a node pool",
+        AssumedValueKind::NodeSize => "the allocatable CPU and memory of a pool's nodes",
+        AssumedValueKind::LoadBalancer => "the type of a workload's load balancer",
+        AssumedValueKind::PreStop => "the duration of a workload's preStop hook",
+        AssumedValueKind::Lameduck => "how long a workload keeps serving after SIGTERM",
+        AssumedValueKind::Sigterm => "how a workload handles SIGTERM",
+        AssumedValueKind::StartUp => "how long a workload's pods take to start serving",
+        AssumedValueKind::KeepAlive => "whether clients reuse connections and can safely resend requests",
+        AssumedValueKind::RequestRate => "how many requests per second clients send to a workload",
+        AssumedValueKind::Replication(topic) => topic.names_and_description().description,
     }
 }
 
-pub(super) fn assumptions_json_schema() -> Json {
+pub(super) fn assumed_values_json_schema() -> Json {
     let of = "The workloads, client groups (WORKLOAD/GROUP) or node pools that have the assumed value.";
     let of = json!({ "type": "array", "items": { "type": "string" }, "description": of });
-    let entries = |topic: AssumptionTopic| {
-        let about =
-            format!("The import assumed {}, because the manifests do not specify it.", topic_description(topic));
+    let entries = |topic: AssumedValueKind| {
+        let about = format!(
+            "The import assumed {}, because the manifests do not specify it.",
+            describe_assumed_value_kind(topic)
+        );
         let value = |key: &&'static str| {
             (
                 *key,
@@ -271,13 +277,13 @@ pub(super) fn assumptions_json_schema() -> Json {
             )
         };
         let mut keys = topic.scenario_keys().iter().map(value).collect_vec();
-        keys.extend((topic != AssumptionTopic::Strategy).then(|| (ASSUMPTION_APPLIES_TO_KEY, of.clone())));
+        keys.extend((topic != AssumedValueKind::Strategy).then(|| (ASSUMED_ENTRY_SUBJECTS_KEY, of.clone())));
         let required = keys.iter().map(|(key, _)| *key).collect_vec();
         let entry = closed_object_schema(keys.into_iter().collect(), &required);
         (topic.id().to_owned(), json!({ "type": "array", "items": entry, "description": about }))
     };
     let mut schema =
-        closed_object_schema(Json::Object(AssumptionTopic::ALL.into_iter().map(entries).collect::<Map<_, _>>()), &[]);
+        closed_object_schema(Json::Object(AssumedValueKind::ALL.into_iter().map(entries).collect::<Map<_, _>>()), &[]);
     schema["description"] = json!(
         "Values that an import chose because the input did not give them. An entry stops applying once its value is \
          edited or overridden."

@@ -2,7 +2,7 @@
 
 use crate::config::Table;
 use crate::strategy::entry::ManagedProvider;
-use crate::strategy::runbook::{KOPS_RELEASE_KEY, RUNBOOK_STRATEGY};
+use crate::strategy::runbook::{KOPS_RELEASE_SETTING_KEY, RUNBOOK_STRATEGY};
 
 /// The key in `[cluster.control_plane]` that names the cloud provider that manages the control plane.
 pub(crate) const MANAGED_CONTROL_PLANE_KEY: &str = "managed";
@@ -11,7 +11,7 @@ pub(crate) const MANAGED_PROVIDERS_BY_NAME: [(&str, ManagedProvider); 3] =
 
 /// A cloud provider with a managed Kubernetes service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Cloud {
+pub(crate) enum ManagedKubernetesCloud {
     Amazon,
     /// EKS Auto Mode, in which AWS also manages the nodes and load balancers.
     AutoMode,
@@ -22,7 +22,7 @@ pub(crate) enum Cloud {
 /// The name of a default preset, and the source cited for that default.
 pub(crate) type PresetNameAndSource = (&'static str, &'static str);
 
-const PROVIDER_DEFAULT_SOURCE: &str = "rollproof's choice: this preset is the default because it is the usual one on \
+const CLOUD_DEFAULT_PRESET_SOURCE: &str = "rollproof's choice: this preset is the default because it is the usual one on \
                    the upgrade strategy's cloud provider";
 
 pub(crate) fn strategy_name(root: &Table) -> Option<&str> {
@@ -35,21 +35,21 @@ fn strategy_string_setting<'t>(root: &'t Table, key: &str) -> Option<&'t str> {
 
 /// Whether kOps created the cluster: `strategy.name` starts with `kops`, or a runbook's settings name a kOps release.
 pub(crate) fn uses_kops_strategy(root: &Table) -> bool {
-    let release = strategy_string_setting(root, KOPS_RELEASE_KEY)
+    let release = strategy_string_setting(root, KOPS_RELEASE_SETTING_KEY)
         .filter(|_| strategy_name(root) == Some(RUNBOOK_STRATEGY.entry.name));
     release.or(strategy_name(root)).is_some_and(|name| name.starts_with("kops"))
 }
 
-impl Cloud {
+impl ManagedKubernetesCloud {
     /// Returns the cloud that the upgrade strategy belongs to, or else the one that `cluster.control_plane.managed`
     /// names.
-    pub(crate) fn from_scenario(root: &Table) -> Option<Cloud> {
+    pub(crate) fn from_scenario(root: &Table) -> Option<ManagedKubernetesCloud> {
         let name = strategy_name(root)?;
-        match ManagedProvider::of_strategy(name).or_else(|| control_plane_provider_in(root))? {
-            ManagedProvider::Eks if name.starts_with("eks-auto") => Some(Cloud::AutoMode),
-            ManagedProvider::Eks => Some(Cloud::Amazon),
-            ManagedProvider::Gke => Some(Cloud::Google),
-            ManagedProvider::Aks => Some(Cloud::Azure),
+        match ManagedProvider::of_strategy(name).or_else(|| read_managed_control_plane_provider(root))? {
+            ManagedProvider::Eks if name.starts_with("eks-auto") => Some(ManagedKubernetesCloud::AutoMode),
+            ManagedProvider::Eks => Some(ManagedKubernetesCloud::Amazon),
+            ManagedProvider::Gke => Some(ManagedKubernetesCloud::Google),
+            ManagedProvider::Aks => Some(ManagedKubernetesCloud::Azure),
             ManagedProvider::Other => None,
         }
     }
@@ -57,40 +57,40 @@ impl Cloud {
     /// The default load balancer preset for a Service. `is_local_traffic_policy` means externalTrafficPolicy Local.
     pub(crate) const fn default_balancer_preset(self, is_local_traffic_policy: bool) -> PresetNameAndSource {
         let preset = match (self, is_local_traffic_policy) {
-            (Cloud::Amazon, _) => "elb-classic",
+            (ManagedKubernetesCloud::Amazon, _) => "elb-classic",
             // EKS Auto Mode creates an NLB with pod IP targets. Source: EKS user guide, "Use Service Annotations to
             // configure Network Load Balancers".
-            (Cloud::AutoMode, _) => "nlb-ip",
-            (Cloud::Google, false) => "google",
-            (Cloud::Google, true) => "google-local",
-            (Cloud::Azure, _) => "azure",
+            (ManagedKubernetesCloud::AutoMode, _) => "nlb-ip",
+            (ManagedKubernetesCloud::Google, false) => "google",
+            (ManagedKubernetesCloud::Google, true) => "google-local",
+            (ManagedKubernetesCloud::Azure, _) => "azure",
         };
-        (preset, PROVIDER_DEFAULT_SOURCE)
+        (preset, CLOUD_DEFAULT_PRESET_SOURCE)
     }
 
     /// The default instance preset. Managed nodes boot from an image with all binaries preinstalled.
     pub(crate) const fn default_instance_preset(self) -> PresetNameAndSource {
         let preset = match self {
-            Cloud::Amazon | Cloud::AutoMode => "ec2-image",
-            Cloud::Google => "gce",
-            Cloud::Azure => "azure",
+            ManagedKubernetesCloud::Amazon | ManagedKubernetesCloud::AutoMode => "ec2-image",
+            ManagedKubernetesCloud::Google => "gce",
+            ManagedKubernetesCloud::Azure => "azure",
         };
-        (preset, PROVIDER_DEFAULT_SOURCE)
+        (preset, CLOUD_DEFAULT_PRESET_SOURCE)
     }
 
     pub(crate) const fn default_node_group_preset(self) -> PresetNameAndSource {
         let preset = match self {
-            Cloud::Amazon => "managed-node-group",
-            Cloud::AutoMode => "auto-scaling-group",
-            Cloud::Google => "instance-group",
-            Cloud::Azure => "scale-set",
+            ManagedKubernetesCloud::Amazon => "managed-node-group",
+            ManagedKubernetesCloud::AutoMode => "auto-scaling-group",
+            ManagedKubernetesCloud::Google => "instance-group",
+            ManagedKubernetesCloud::Azure => "scale-set",
         };
-        (preset, PROVIDER_DEFAULT_SOURCE)
+        (preset, CLOUD_DEFAULT_PRESET_SOURCE)
     }
 }
 
 /// The provider in `cluster.control_plane.managed`, read early because defaults depend on it.
-fn control_plane_provider_in(root: &Table) -> Option<ManagedProvider> {
+fn read_managed_control_plane_provider(root: &Table) -> Option<ManagedProvider> {
     let name = root.child_table("cluster")?.child_table("control_plane")?.get(MANAGED_CONTROL_PLANE_KEY)?.as_str()?;
     MANAGED_PROVIDERS_BY_NAME.into_iter().find(|(known, _)| *known == name).map(|(_, provider)| provider)
 }

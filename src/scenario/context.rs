@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value as Json, json};
 
 use super::Extensions;
-use super::cloud::Cloud;
+use super::cloud::ManagedKubernetesCloud;
 use super::settings::resolved_toml::ResolvedTomlWriter;
 use super::settings::section::SelectedPreset;
 use crate::base::{Collect, Span};
@@ -24,7 +24,7 @@ pub(super) struct ReadContext<'a> {
     /// The resolved scenario, with all defaults filled in, which is written as the tables are read.
     pub(super) resolved_toml: ResolvedTomlWriter,
     /// The cloud that hosts the cluster, if the upgrade strategy or `cluster.control_plane.managed` names one.
-    pub(super) cloud: Option<Cloud>,
+    pub(super) cloud: Option<ManagedKubernetesCloud>,
     /// The strategy name from `[strategy]`, stored here because the node pools are read before that table.
     pub(super) strategy: Option<String>,
     pub(super) is_kops: bool,
@@ -36,7 +36,7 @@ pub(super) struct ReadContext<'a> {
 
 impl ReadContext<'_> {
     /// Adds `preset` to `presets` if the scenario left it unset and the cluster has a known cloud provider.
-    pub(crate) fn record_default_preset(&mut self, preset_kind: &str, preset: &SelectedPreset) {
+    pub(crate) fn record_if_cloud_default_preset(&mut self, preset_kind: &str, preset: &SelectedPreset) {
         if self.cloud.is_some() && preset.is_default() {
             self.presets.insert(format!("`{}` {preset_kind}", preset.preset));
         }

@@ -39,20 +39,20 @@ impl Gap {
 
 /// Reads the `[[gap]]` tables, which list the manifests that could not be simulated, and marks those that `accept`
 /// names.
-pub(super) fn read_coverage_gaps(ctx: &mut ReadContext<'_>, root: &mut Reader<'_>) -> Vec<Gap> {
+pub(super) fn read_unsimulated_input_tables(ctx: &mut ReadContext<'_>, root: &mut Reader<'_>) -> Vec<Gap> {
     let accept = root.optional("accept");
     ctx.resolved_toml.write_key_if_set("accept", &accept);
-    let mut gaps = root.optional("gap").tables().into_iter().map(|table| read_coverage_gap(ctx, table)).collect_vec();
+    let mut gaps =
+        root.optional("gap").tables().into_iter().map(|table| read_unsimulated_input_table(ctx, table)).collect_vec();
     let known = gaps.iter().map(|gap| gap.id.as_str()).collect_set();
-    let accepted =
-        accept.items().iter().filter_map(|item| validate_accepted_gap_or_finding(ctx, item, &known)).collect_set();
+    let accepted = accept.items().iter().filter_map(|item| validate_accept_list_id(ctx, item, &known)).collect_set();
     for gap in &mut gaps {
         gap.accepted = accepted.contains(gap.id.as_str());
     }
     gaps
 }
 
-fn read_coverage_gap(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>) -> Gap {
+fn read_unsimulated_input_table(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>) -> Gap {
     ctx.resolved_toml.write_table_header("[[gap]]");
     let [id, message, fix] = ["id", "message", "fix"].map(|key| {
         let item = reader.required(key);
@@ -66,11 +66,7 @@ fn read_coverage_gap(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>) -> Gap {
 }
 
 /// Returns the id in one element of the `accept` list. Reports an id that names neither a `[[gap]]` nor a finding.
-fn validate_accepted_gap_or_finding<'a>(
-    ctx: &ReadContext<'_>,
-    item: &Item<'a>,
-    known_ids: &BTreeSet<&str>,
-) -> Option<&'a str> {
+fn validate_accept_list_id<'a>(ctx: &ReadContext<'_>, item: &Item<'a>, known_ids: &BTreeSet<&str>) -> Option<&'a str> {
     let id = item.string()?;
     if known_ids.contains(id) || super::Severity::split_finding_id(id).is_some() {
         return Some(id);

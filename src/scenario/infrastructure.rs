@@ -11,14 +11,14 @@ use crate::base::Collect;
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, InputLocation, Key, Override, Table, Value, ValueKind};
 use crate::strategy::entry::ManagedProvider;
-use crate::strategy::runbook::{KOPS_RELEASE_KEY, KOPS_SPEC_SETTING_KEYS, RUNBOOK_STRATEGY};
+use crate::strategy::runbook::{KOPS_RELEASE_SETTING_KEY, KOPS_SPEC_SETTING_KEYS, RUNBOOK_STRATEGY};
 
 /// The `[strategy]` keys of kOps that are renamed to [`KOPS_SPEC_SETTING_KEYS`], in this order, when a runbook replaces
 /// a kOps strategy.
-const KOPS_STRATEGY_KEYS: [&str; 2] = ["max_surge", "max_unavailable"];
+const KOPS_KEYS_CARRIED_OVER_TO_RUNBOOK: [&str; 2] = ["max_surge", "max_unavailable"];
 
 /// The strategy that is assumed for imported manifests that reveal neither a cloud provider nor an upgrade tool.
-const FALLBACK_STRATEGY: &str = "eks-managed";
+const DEFAULT_IMPORTED_STRATEGY_NAME: &str = "eks-managed";
 
 const MANAGED_CONTROL_PLANE_KEY_PATH: [&str; 3] = ["cluster", "control_plane", cloud::MANAGED_CONTROL_PLANE_KEY];
 
@@ -40,7 +40,7 @@ const PROVIDER_INDEPENDENT_STRATEGIES: [&str; 11] = [
 
 /// Sets `cluster.control_plane.managed` in the variants whose strategy works on any cluster, unless they set it.
 /// Returns a note for the user about each strategy for which it did so.
-pub(super) fn apply_common_cloud_provider(base: &Scenario, variants: &mut [&mut Table]) -> Vec<String> {
+pub(super) fn put_variants_on_same_cloud_provider(base: &Scenario, variants: &mut [&mut Table]) -> Vec<String> {
     let name = |root: &Table| cloud::strategy_name(root).unwrap_or_default().to_owned();
     let is_portable = |root: &Table| PROVIDER_INDEPENDENT_STRATEGIES.contains(&name(root).as_str());
     let provider = |root: &Table| {
@@ -91,22 +91,23 @@ fn set_managed_provider_if_unset(root: &mut Table, strategy_name: &str) {
 
 /// Call this before a runbook replaces `old_strategy`. Writes into the scenario what only that strategy said about the
 /// cluster: that kOps created it, or that a cloud provider manages its control plane.
-pub(super) fn preserve_kops_and_managed_settings(root: &mut Table, old_strategy: &str, custom_catalog: &Extensions) {
-    let is_guess =
-        old_strategy == FALLBACK_STRATEGY && assumed::is_strategy_assumed(root) && !any_pool_lists_its_nodes(root);
+pub(super) fn carry_over_kops_and_cloud_provider(root: &mut Table, old_strategy: &str, custom_catalog: &Extensions) {
+    let is_guess = old_strategy == DEFAULT_IMPORTED_STRATEGY_NAME
+        && assumed::is_strategy_listed_as_assumed(root)
+        && !any_pool_lists_its_nodes(root);
     if !is_guess && custom_catalog.find_strategy(old_strategy).is_ok_and(|strategy| strategy.hides_etcd) {
         set_managed_provider_if_unset(root, old_strategy);
     }
     let is_kops = old_strategy != RUNBOOK_STRATEGY.entry.name && cloud::uses_kops_strategy(root);
     if let Some(table) = root.child_table_mut("strategy").filter(|_| is_kops) {
         for (key, _) in &mut table.entries {
-            if let Some(index) = KOPS_STRATEGY_KEYS.iter().position(|name| *name == key.name) {
+            if let Some(index) = KOPS_KEYS_CARRIED_OVER_TO_RUNBOOK.iter().position(|name| *name == key.name) {
                 KOPS_SPEC_SETTING_KEYS[index].clone_into(&mut key.name);
             }
         }
-        if table.get(KOPS_RELEASE_KEY).is_none() {
+        if table.get(KOPS_RELEASE_SETTING_KEY).is_none() {
             table.entries.push((
-                toml_key(KOPS_RELEASE_KEY, InputLocation::Nowhere),
+                toml_key(KOPS_RELEASE_SETTING_KEY, InputLocation::Nowhere),
                 toml_string(old_strategy, InputLocation::Nowhere),
             ));
         }

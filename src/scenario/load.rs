@@ -6,7 +6,7 @@ use std::path::Path;
 
 use super::context::toml_key;
 use super::platform::managed::ControlPlaneHosting;
-use super::read_tables::{self, ScenarioParts};
+use super::read_tables::{self, ParsedScenarioTables};
 use super::settings::{key_hints, presets};
 use super::upgrade::pool_strategy::PoolStrategies;
 use super::upgrade::{fault, strategy};
@@ -118,7 +118,7 @@ impl Scenario {
 
     /// Returns the faults that fire at a percentage of the upgrade, as pairs of an index into `faults` and that
     /// percentage, in index order. Skips a fault whose trigger was changed after loading.
-    pub(crate) fn fault_progress_triggers(&self) -> impl Iterator<Item = (usize, Ratio)> {
+    pub(crate) fn faults_at_upgrade_percentages(&self) -> impl Iterator<Item = (usize, Ratio)> {
         let is_unchanged = |index: usize| {
             self.faults.get(index).is_some_and(|spec| fault::is_upgrade_percentage_trigger(spec.trigger))
         };
@@ -128,9 +128,11 @@ impl Scenario {
     /// Builds the simulation of the tool that upgrades the cluster, such as kOps. It honours each node pool's own
     /// `strategy` table.
     pub(crate) fn build_upgrade_tool(&self) -> Box<dyn Actor> {
-        let per_pool = self.pool_strategies.as_ref().and_then(|pools| pools.build_pool_upgrade_tool(&self.strategy));
-        let tool =
-            per_pool.or_else(|| self.runbook_actor()).unwrap_or_else(|| self.strategy.build_single_version_upgrader());
+        let per_pool =
+            self.pool_strategies.as_ref().and_then(|pools| pools.build_per_pool_upgrade_actor(&self.strategy));
+        let tool = per_pool
+            .or_else(|| self.build_runbook_executor())
+            .unwrap_or_else(|| self.strategy.build_single_version_upgrader());
         self.strategy.repeat_for_each_version(match self.control_plane_hosting {
             ControlPlaneHosting::SelfHosted | ControlPlaneHosting::UpgradedByStrategy(_) => tool,
             ControlPlaneHosting::UpgradedBeforeStrategy(_)
@@ -361,7 +363,7 @@ pub(super) fn validate_and_build_scenario(
     if super::checks::has_too_many_workloads(&root, &problems) {
         return Err(ScenarioError { sources, problems });
     }
-    assumed::drop_overridden_assumptions(&mut root, Some(file));
+    assumed::drop_assumed_values_set_by_user(&mut root, Some(file));
     let mut parsed_parts = read_tables::read_scenario_tables(&root, stem, custom_catalog, &problems);
     runbook::parse_runbook_and_add_faults(&mut parsed_parts, custom_catalog, Some(&mut sources), &problems);
     if problems.has_errors() {
@@ -381,7 +383,7 @@ pub fn from_table(name: &str, mut root: Table, own: &Extensions) -> Result<Scena
         return Err(ScenarioError { sources, problems });
     }
     presets::expand_preset_shorthands(&mut root);
-    assumed::drop_overridden_assumptions(&mut root, None);
+    assumed::drop_assumed_values_set_by_user(&mut root, None);
     let mut parsed_parts = read_tables::read_scenario_tables(&root, name, own, &problems);
     runbook::parse_runbook_and_add_faults(&mut parsed_parts, own, None, &problems);
     if problems.has_errors() {
@@ -395,7 +397,7 @@ pub(crate) fn table_hash_hex(table: &Table) -> String {
 }
 
 fn build_scenario(
-    parsed_parts: ScenarioParts,
+    parsed_parts: ParsedScenarioTables,
     root: Table,
     custom_catalog: &Extensions,
     warnings: Warnings,

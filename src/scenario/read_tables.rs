@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::accepted::{self, AcceptedFindings};
 use super::assumed::{self, AssumedValuesEntry};
-use super::cloud::{self, Cloud};
+use super::cloud::{self, ManagedKubernetesCloud};
 use super::context::{ReadContext, SCHEMA, toml_string_literal};
 use super::gaps::{self, Gap};
 use super::platform::layout::{self, ParsedLayout};
@@ -17,7 +17,7 @@ use super::upgrade::pool_strategy::PoolStrategies;
 use super::upgrade::strategy::SelectedStrategy;
 use super::upgrade::{fault, intermediate_versions, objective, probe, strategy};
 use super::workload::parsed::ParsedApp;
-use super::workload::workload_limit::collect_time_at_risk_limits;
+use super::workload::workload_limit::workload_max_exposed_limits;
 use super::workload::{app, network, operators, pdb, rollout, traffic, webhook};
 use super::{Extensions, Limits, ObjectName, checks};
 use crate::base::{Collect, IdVec, Span};
@@ -33,7 +33,7 @@ use crate::world::ids::{AppId, PoolId};
 use crate::world::spec::{ClusterLayout, Spec};
 
 /// Everything that is read from a scenario's TOML to build a `Scenario`. Valid only if no error was reported.
-pub(super) struct ScenarioParts {
+pub(super) struct ParsedScenarioTables {
     pub(super) name: String,
     pub(super) description: String,
     pub(super) spec: Arc<Spec>,
@@ -94,7 +94,7 @@ pub(super) fn read_scenario_tables(
     name: &str,
     own: &Extensions,
     problems: &Diagnostics,
-) -> ScenarioParts {
+) -> ParsedScenarioTables {
     own.report_invalid_definitions(problems);
     let mut ctx = ReadContext::new(root, own, problems);
     let mut reader = Reader::new(root, problems);
@@ -114,10 +114,10 @@ pub(super) fn read_scenario_tables(
     let mut spec = Spec { budgets, groups, webhooks, ..nodes_and_workloads_spec(&cluster, &pools, &apps, &limits) };
     let mut layout = ctx.read_cluster_layout(&mut reader, &cluster, &pools, &apps, &mut spec);
     layout.network = network::build_network_spec(&apps, addressing, problems);
-    operators::add_operators_to_layout(&apps, eviction_hooks, &mut spec, &mut layout, problems);
+    operators::resolve_app_operators_into_layout(&apps, eviction_hooks, &mut spec, &mut layout, problems);
     layout.subnets = layout::read_subnets(&mut ctx, &reader.optional("subnet"), &spec);
     spec.probes = probe::read_synthetic_probes(&mut ctx, &reader.optional("probe"), &spec);
-    let input = checks::ValidationInput {
+    let input = checks::CrossTableCheckInput {
         spec: &spec,
         layout: &layout,
         cluster: &cluster.source_locations,
@@ -127,14 +127,14 @@ pub(super) fn read_scenario_tables(
         control_plane_hosting: plane,
     };
     checks::run_cross_table_checks(&input, problems);
-    let targets = fault::FaultTargetCluster { spec: &spec, layout: &layout };
+    let targets = fault::ClusterForFaultTargets { spec: &spec, layout: &layout };
     let faults = fault::read_faults(&mut ctx, &reader.optional("fault"), targets);
     let concurrent_actors = actors::read_actor_tables(&mut ctx, &reader.optional("actor"), &spec);
     let objects = apps.iter().map(|app| app.object_name.clone()).collect();
     let accepted = accepted::read_accepted_findings(&ctx, &reader.optional("accept").items(), &spec, &objects);
     accepted::remove_accepted_drain_blockers(&accepted, &mut spec, &mut layout);
     reader.finish();
-    ScenarioParts {
+    ParsedScenarioTables {
         pool_strategies: PoolStrategies::from_pools(&pools, &strategy),
         prices: pool::collect_pool_prices(&pools, problems),
         name,
@@ -145,7 +145,7 @@ pub(super) fn read_scenario_tables(
         layout: Arc::new(layout),
         object_names: objects,
         accepted_findings: accepted,
-        time_at_risk_limits: collect_time_at_risk_limits(&apps, objectives.without_faults.max_exposed, problems),
+        time_at_risk_limits: workload_max_exposed_limits(&apps, objectives.without_faults.max_exposed, problems),
         roles: apps.iter().map(|app| app.role).collect(),
         strategy,
         runbook: None,
@@ -166,7 +166,7 @@ impl<'a> ReadContext<'a> {
             problems,
             custom_catalog,
             resolved_toml: ResolvedTomlWriter::default(),
-            cloud: Cloud::from_scenario(root),
+            cloud: ManagedKubernetesCloud::from_scenario(root),
             strategy: cloud::strategy_name(root).map(str::to_owned),
             is_kops: cloud::uses_kops_strategy(root),
             shutdown_grace: Span::ZERO,
@@ -240,8 +240,8 @@ impl<'a> ReadContext<'a> {
     fn read_verdict_settings(&mut self, reader: &mut Reader<'_>) -> VerdictSettings {
         let strict = reader.optional("strict");
         self.resolved_toml.write_key_if_set("strict", &strict);
-        let gaps = gaps::read_coverage_gaps(self, reader);
-        let assumed = assumed::read_assumptions(self, &reader.optional(assumed::ASSUMED_TABLE_KEY));
+        let gaps = gaps::read_unsimulated_input_tables(self, reader);
+        let assumed = assumed::read_assumed_values_table(self, &reader.optional(assumed::ASSUMED_TABLE_KEY));
         VerdictSettings { strict: strict.bool().unwrap_or(false), gaps, assumed }
     }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::context::{toml_key, toml_string};
-use super::upgrade::fault::{self, FaultTargetCluster};
+use super::upgrade::fault::{self, ClusterForFaultTargets};
 use super::upgrade::strategy;
 use crate::base::Collect;
 use crate::config::{
@@ -13,7 +13,7 @@ use crate::config::{
 use crate::fault::FaultSpec;
 use crate::scenario::context::ReadContext;
 use crate::scenario::load::{ScenarioSources, validate_and_build_scenario};
-use crate::scenario::read_tables::ScenarioParts;
+use crate::scenario::read_tables::ParsedScenarioTables;
 use crate::scenario::{Extensions, Scenario, ScenarioError};
 use crate::strategy::Actor;
 use crate::strategy::runbook::{
@@ -90,7 +90,7 @@ impl Scenario {
         self.runbook.as_ref().filter(|_| self.strategy.is_runbook_strategy())
     }
 
-    pub(in crate::scenario) fn runbook_actor(&self) -> Option<Box<dyn Actor>> {
+    pub(in crate::scenario) fn build_runbook_executor(&self) -> Option<Box<dyn Actor>> {
         let runbook = Arc::clone(self.runbook()?);
         let names =
             self.object_names.iter().map(|it| WorkloadName { namespace: it.namespace.clone(), name: it.name.clone() });
@@ -101,7 +101,7 @@ impl Scenario {
 /// Parses the scenario's runbook, if it has one, and adds the faults that it injects to `parts`. If the runbook has
 /// errors and `sources` is given, adds its text to `sources` so that the errors can quote it.
 pub(in crate::scenario) fn parse_runbook_and_add_faults(
-    parts: &mut ScenarioParts,
+    parts: &mut ParsedScenarioTables,
     custom_catalog: &Extensions,
     sources: Option<&mut Sources>,
     problems: &Diagnostics,
@@ -124,7 +124,7 @@ pub(in crate::scenario) fn parse_runbook_and_add_faults(
         faults.extend(parse_fault_command(
             command,
             custom_catalog,
-            FaultTargetCluster { spec: &parts.spec, layout: &parts.layout },
+            ClusterForFaultTargets { spec: &parts.spec, layout: &parts.layout },
             &found,
         ));
         errors.extend(found.sorted().into_iter().map(|problem| (command.line, problem)));
@@ -155,7 +155,7 @@ fn trimmed_line_ranges(text: &str) -> Vec<TextSpan> {
 fn parse_fault_command(
     command: &FaultCommand,
     custom_catalog: &Extensions,
-    cluster: FaultTargetCluster<'_>,
+    cluster: ClusterForFaultTargets<'_>,
     problems: &Diagnostics,
 ) -> Option<FaultSpec> {
     let value = |text: &str| {

@@ -12,7 +12,7 @@ use super::platform::pool::{MAX_NODE_PRICE_PER_HOUR, PRICE_PER_HOUR_KEY};
 use super::platform::pool_records::{CLOUD_SETTINGS_TABLE, INSTANCE_PRESETS, NODE_GROUP_PRESETS, NODE_POOL_TABLE};
 use super::settings::section::{PresetCatalog, TableDefinition};
 use super::upgrade::objective::{
-    FAULT_FREE_OBJECTIVE_TABLE, MAX_FAULTS_WITH_PASS_CRITERIA, PASS_CRITERIA_TABLE, SIMULATION_LIMITS_TABLE,
+    MAX_FAULTS_WITH_PASS_CRITERIA, PASS_CRITERIA_TABLE, SIMULATION_LIMITS_TABLE, UPGRADE_TIME_LIMIT_TABLE,
 };
 use super::upgrade::probe::{
     LOAD_BALANCER_TARGET_KEYWORD, PROBE_ALL_CONTROL_PLANES_KEYWORD, PROBE_KINDS_BY_NAME, SYNTHETIC_PROBE_TABLE,
@@ -29,7 +29,7 @@ use super::workload::rollout_records::{
     DAEMON_SET_ROLLOUT_TABLE, DEPLOYMENT_ROLLOUT_TABLE, STATEFUL_SET_ROLLOUT_TABLE,
 };
 use super::workload::service_balancer_records::SERVICE_LOAD_BALANCER_PRESETS;
-use super::workload::traffic_records::{CLIENT_GROUP_TABLE, REQUEST_RATE_WAVE_TABLE};
+use super::workload::traffic_records::{CLIENT_GROUP_TABLE, PERIODIC_RATE_VARIATION_TABLE};
 use super::workload::webhook::WEBHOOK_TABLE;
 use super::workload::{network, operators};
 use crate::base::Collect;
@@ -51,7 +51,7 @@ pub fn schema() -> Json {
         "about": { "type": "string", "description": "A short description of the question that the scenario answers." },
         "accept": super::gaps::accept_list_json_schema(),
         "gap": super::gaps::unsimulated_input_schema(),
-        "assumed": super::assumed::assumptions_json_schema(),
+        "assumed": super::assumed::assumed_values_json_schema(),
         "strict": {
             "type": "boolean",
             "default": false,
@@ -60,7 +60,7 @@ pub fn schema() -> Json {
         "cluster": cluster_schema(),
         "node_pool": { "type": "array", "items": pool_schema() },
         "app": {
-            "type": "object", "propertyNames": { "pattern": DNS_LABEL_PATTERN }, "additionalProperties": app_schema()
+            "type": "object", "propertyNames": { "pattern": DNS_LABEL_PATTERN }, "additionalProperties": workload_table_schema()
         },
         "budget": { "type": "array", "items": pdb_table_schema() },
         "resource_quota": layout::resource_quota_schema(),
@@ -68,7 +68,7 @@ pub fn schema() -> Json {
         "strategy": strategy_schema(),
         "rollout": { "type": "array", "items": rollout_schema() },
         "webhook": { "type": "array", "items": webhook_schema() },
-        "actor": { "type": "array", "items": actor_schema() },
+        "actor": { "type": "array", "items": actor_table_json_schema() },
         "fault": { "type": "array", "items": fault_schema() },
         "probe": { "type": "array", "items": probe_table_schema() },
         "objective": objective_schema(),
@@ -166,7 +166,7 @@ fn cluster_schema() -> Json {
     let mut plane = layout::node_group_schema_properties();
     plane.extend([
         ("load_balancer", preset_key_json_schema(&API_LOAD_BALANCER_PRESETS, &[])),
-        (super::cloud::MANAGED_CONTROL_PLANE_KEY, super::platform::managed::managed_key_json_schema()),
+        (super::cloud::MANAGED_CONTROL_PLANE_KEY, super::platform::managed::managed_control_plane_key_schema()),
         ("api_server", section_json_schema(&API_SERVER_TABLE, &[], &[])),
         ("controllers", section_json_schema(&CONTROLLER_MANAGER_TABLE, &[], &[])),
         ("machine", preset_key_json_schema(&INSTANCE_PRESETS, &[])),
@@ -231,7 +231,7 @@ fn pdb_table_schema() -> Json {
     pdb_schema(&[("name", dns_label_schema()), ("apps", apps)], &["name", "apps"])
 }
 
-fn app_schema() -> Json {
+fn workload_table_schema() -> Json {
     let probe = || allow_none_keyword(section_json_schema(&CONTAINER_PROBE_TABLE, &[], &[]));
     let mut rollouts = [&DEPLOYMENT_ROLLOUT_TABLE, &STATEFUL_SET_ROLLOUT_TABLE, &DAEMON_SET_ROLLOUT_TABLE]
         .map(|rollout| section_json_schema(rollout, &[], &[]))
@@ -246,7 +246,7 @@ fn app_schema() -> Json {
     more.extend([
         ("role", super::workload::role::workload_role_json_schema()),
         ("object", super::workload::objects::object_name_json_schema()),
-        ("max_exposed", super::workload::workload_limit::time_at_risk_json_schema()),
+        ("max_exposed", super::workload::workload_limit::request_loss_risk_time_limit_schema()),
         ("sidecar", section_json_schema(&SIDECAR_TABLE, &[], &[])),
         ("readiness", probe()),
         ("liveness", probe()),
@@ -262,7 +262,10 @@ fn app_schema() -> Json {
             "replication",
             section_json_schema(&operators::REPLICATION_TABLE, &operators::replication_schema_properties(), &[]),
         ),
-        ("operator", section_json_schema(&operators::OPERATOR_TABLE, &operators::operator_schema_properties(), &[])),
+        (
+            "operator",
+            section_json_schema(&operators::APP_OPERATOR_TABLE, &operators::operator_schema_properties(), &[]),
+        ),
         (network::L2_ANNOUNCEMENT_KEY, preset_key_json_schema(&L2_ANNOUNCEMENT_PRESETS, &["none"])),
         (network::L2_SPEAKER_KEY, network::l2_speaker_schema()),
         ("traffic", groups),
@@ -309,7 +312,7 @@ fn client_group_schema() -> Json {
             ("from", from),
             ("via", via),
             ("steps", steps),
-            ("wave", allow_none_keyword(section_json_schema(&REQUEST_RATE_WAVE_TABLE, &[], &[]))),
+            ("wave", allow_none_keyword(section_json_schema(&PERIODIC_RATE_VARIATION_TABLE, &[], &[]))),
             ("dns_queries", allow_none_keyword(section_json_schema(&DNS_QUERIES_TABLE, &[], &[]))),
             ("address_cache", allow_none_keyword(section_json_schema(&CLIENT_ADDRESS_CACHE_TABLE, &[], &[]))),
         ],
@@ -420,7 +423,7 @@ fn rollout_schema() -> Json {
     tagged_union_schema("tool", "#/properties/rollout/items", all)
 }
 
-fn actor_schema() -> Json {
+fn actor_table_json_schema() -> Json {
     let actors = crate::strategy::beside::CATALOG.iter();
     let all = actors.map(|actor| union_alternative_schema(actor.entry, "name", Vec::new(), &["name"]));
     tagged_union_schema("name", "#/properties/actor/items", all)
@@ -487,7 +490,7 @@ fn objective_schema() -> Json {
         "propertyNames": { "pattern": format!("^[1-{MAX_FAULTS_WITH_PASS_CRITERIA}]$") },
         "additionalProperties": with_faults,
     });
-    let max_duration = section_json_schema(&FAULT_FREE_OBJECTIVE_TABLE, &[], &[])["properties"]["max_duration"].clone();
+    let max_duration = section_json_schema(&UPGRADE_TIME_LIMIT_TABLE, &[], &[])["properties"]["max_duration"].clone();
     section_json_schema(
         &PASS_CRITERIA_TABLE,
         &[("max_duration", max_duration), ("laws", laws), ("faults", faults)],

@@ -26,16 +26,16 @@ count = 3
 replicas = 2
 ";
 
-fn parse_minimal_plus(extra_toml: &str) -> Result<Scenario, ScenarioError> {
+fn parse_minimal_scenario_with(extra_toml: &str) -> Result<Scenario, ScenarioError> {
     parse("plan.toml", &format!("{MINIMAL_SCENARIO}{extra_toml}"), &[], None)
 }
 
 fn parse_or_panic(extra_toml: &str) -> Scenario {
-    parse_minimal_plus(extra_toml).unwrap_or_else(|refused| panic!("{refused}"))
+    parse_minimal_scenario_with(extra_toml).unwrap_or_else(|refused| panic!("{refused}"))
 }
 
 fn parse_error_text(extra_toml: &str) -> String {
-    parse_minimal_plus(extra_toml).map(|_| ()).expect_err(extra_toml).to_string()
+    parse_minimal_scenario_with(extra_toml).map(|_| ()).expect_err(extra_toml).to_string()
 }
 
 fn parse_with_overrides(arguments: &[&str]) -> Result<Scenario, ScenarioError> {
@@ -61,7 +61,7 @@ fn every_setting_definition_is_valid() {
         &PDB_TABLE,
         &app_records::VOLUME_TABLE,
         &traffic_records::CLIENT_GROUP_TABLE,
-        &traffic_records::REQUEST_RATE_WAVE_TABLE,
+        &traffic_records::PERIODIC_RATE_VARIATION_TABLE,
         &network_records::LAMEDUCK_PERIOD_TABLE,
         &network_records::DNS_QUERIES_TABLE,
         &network_records::CLIENT_ADDRESS_CACHE_TABLE,
@@ -158,7 +158,7 @@ fn invalid_value_causes_no_follow_on_errors() {
 #[test]
 fn same_error_in_many_workloads_is_reported_once_with_its_locations() {
     let apps: String = (0..40).map(|app| format!("[app.a{app}]\ngrace = \"{}\"\n", app + 10)).collect();
-    let said = format!("{:#}", parse_minimal_plus(&apps).map(|_| ()).expect_err("no unit"));
+    let said = format!("{:#}", parse_minimal_scenario_with(&apps).map(|_| ()).expect_err("no unit"));
     assert_eq!(said.matches("error[").count(), 1, "{said}");
     assert!(said.contains("also on lines 14, 16, 18, 20, 22, 24, 26, 28 and 31 more"), "{said}");
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::result::outcome::PdbBlock;
+use super::result::outcome::HowPdbsBlockedUpgrade;
 use super::{end_state, pre_upgrade_problems};
 use crate::base::{Collect, DynSort, Id, Time};
 use crate::observe::figures::RunStatistics;
@@ -137,7 +137,7 @@ impl ActorRunners {
     }
 
     /// Whether the upgrade tool or a rollout has a timer set or a command awaiting a response.
-    pub(super) fn tool_or_rollout_has_wakeup(&self) -> bool {
+    pub(super) fn is_upgrade_tool_or_rollout_waiting(&self) -> bool {
         let mut tools = self.runners.iter().filter(|runner| runner.background_name.is_none());
         tools.any(|runner| runner.wakeup_at.is_some() || runner.pending_commands > 0)
     }
@@ -186,10 +186,10 @@ impl ActorRunners {
     }
 
     /// How PodDisruptionBudgets block the eviction that the upgrade tool last waited for. `None` if they do not.
-    pub(super) fn pdb_block_of_last_wait(&self) -> Option<PdbBlock> {
+    pub(super) fn pdb_block_of_last_wait(&self) -> Option<HowPdbsBlockedUpgrade> {
         self.wait_reasons().find_map(|reason| match reason {
-            WaitReason::BudgetSpent { .. } => Some(PdbBlock::Exhausted),
-            WaitReason::SeveralBudgets { .. } => Some(PdbBlock::Overlapping),
+            WaitReason::BudgetSpent { .. } => Some(HowPdbsBlockedUpgrade::Exhausted),
+            WaitReason::SeveralBudgets { .. } => Some(HowPdbsBlockedUpgrade::Overlapping),
             _ => None,
         })
     }

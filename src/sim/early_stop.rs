@@ -76,7 +76,7 @@ impl FaultFreeReference {
         Ok(clean.then_some(FaultFreeReference { health_at_phase_start: phases, final_world: end }))
     }
 
-    fn matches_fault_free_at_phase(&self, started_phase: &StartedPhase, run: &Simulation) -> bool {
+    fn matches_fault_free_run_at_phase_start(&self, started_phase: &StartedPhase, run: &Simulation) -> bool {
         let same = |(unit, phase, _): &&(UpgradeUnitRef, StepPhase, ClusterHealth)| {
             Some(*unit) == started_phase.unit && *phase == started_phase.phase
         };
@@ -128,7 +128,9 @@ impl Simulation {
             let is_later_step = |(first, at): (UpgradeUnitRef, Time), unit| first != unit || at < now;
             for (unit, begun) in begun.iter().filter_map(|begun| Some((begun.unit?, begun))) {
                 match since {
-                    _ if !over || !fault_free_health.matches_fault_free_at_phase(begun, &self) => since = None,
+                    _ if !over || !fault_free_health.matches_fault_free_run_at_phase_start(begun, &self) => {
+                        since = None
+                    }
                     None => since = Some((unit, now)),
                     // The cluster has matched the fault-free run at two upgrade steps in a row, so it has recovered.
                     Some(step) if is_later_step(step, unit) => return self.stop_run_early(scenario),
@@ -146,7 +148,9 @@ impl Simulation {
         scenario: &Scenario,
         fault_free_health: &FaultFreeReference,
     ) -> Result<bool, RunError> {
-        let Some((at, strike)) = self.faults.sole_pending_fault(&self.world) else { return Ok(false) };
+        let Some((at, strike)) = self.faults.time_and_actions_of_only_pending_fault(&self.world) else {
+            return Ok(false);
+        };
         let is_idle = match strike.repair {
             Some(mends) => self.world.fault_has_no_further_effect(mends, &fault_free_health.final_world),
             None => self.world.is_noop_fault(strike.disturbance),
@@ -176,7 +180,7 @@ impl Simulation {
     /// Whether the injected faults can still affect the run. They can while an injection, a repair that changes
     /// something, or a conntrack change is pending. Stale conntrack entries drop requests once source ports are reused.
     fn has_active_faults(&self, fault_free_health: &FaultFreeReference) -> bool {
-        self.faults.has_pending_non_noop_fault_event(|mends| {
+        self.faults.has_pending_injection_or_real_repair(|mends| {
             self.world.fault_has_no_further_effect(mends, &fault_free_health.final_world)
         }) || self.world.traffic().has_pending_conntrack_changes(self.world.now())
     }

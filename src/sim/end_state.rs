@@ -27,18 +27,18 @@ pub(super) fn must_upgrade_to_target_version(scenario: &Scenario) -> bool {
 }
 
 #[derive(Clone, Copy, Default)]
-struct GroupNodeCounts {
+struct TotalAndOutdatedNodeCounts {
     nodes: u64,
     outdated: u64,
 }
 
 /// For each node group that the upgrade left with outdated nodes, counts all its running nodes and the outdated ones.
 /// The key `None` is the control plane, which is included only if at least one of its nodes was upgraded.
-fn outdated_node_groups(world: &World) -> BTreeMap<Option<PoolId>, GroupNodeCounts> {
+fn outdated_node_groups(world: &World) -> BTreeMap<Option<PoolId>, TotalAndOutdatedNodeCounts> {
     let (spec, plane) = (world.spec(), &world.spec().control_plane);
     let running = || world.cloud().instances().iter().filter(|instance| instance.running);
     let covers_plane = running().any(|instance| instance.pool.is_none() && instance.version > plane.from);
-    let mut groups: BTreeMap<Option<PoolId>, GroupNodeCounts> = BTreeMap::new();
+    let mut groups: BTreeMap<Option<PoolId>, TotalAndOutdatedNodeCounts> = BTreeMap::new();
     for instance in running().filter(|instance| instance.pool.map_or(covers_plane, |pool| spec.pools[pool].upgrade)) {
         let tally = groups.entry(instance.pool).or_default();
         tally.nodes += 1;
@@ -62,7 +62,7 @@ pub(super) fn check_all_nodes_upgraded(world: &World) -> Result<(), String> {
     if total == 0 {
         return Ok(());
     }
-    let describe = |(pool, tally): (&Option<PoolId>, &GroupNodeCounts)| {
+    let describe = |(pool, tally): (&Option<PoolId>, &TotalAndOutdatedNodeCounts)| {
         let group = pool.map_or("the control plane".to_owned(), |pool| format!("node pool {}", spec.pools[pool].name));
         format!("{} of {} in {group}", tally.outdated, tally.nodes)
     };
@@ -73,7 +73,7 @@ pub(super) fn check_all_nodes_upgraded(world: &World) -> Result<(), String> {
     let nodes = if total == 1 { "node was" } else { "nodes were" };
     let target = spec.control_plane.to;
     let is_skipped =
-        |(pool, tally): (&Option<PoolId>, &GroupNodeCounts)| pool.is_some() && tally.outdated == tally.nodes;
+        |(pool, tally): (&Option<PoolId>, &TotalAndOutdatedNodeCounts)| pool.is_some() && tally.outdated == tally.nodes;
     let remedy = if groups.iter().any(is_skipped) { "; set `upgrade = false` on a pool to leave it out" } else { "" };
     Err(format!("the tool finished, but {total} {nodes} not upgraded to {target} ({}){remedy}", parts.join(", ")))
 }

@@ -183,7 +183,9 @@ fn violated_invariants(
     };
     let mut reasons = asked
         .filter_map(|law| judge(law).map(|breach| (law, breach)))
-        .filter(|(law, _)| law.name() != laws::AVAILABILITY || !evidence::are_all_final_outages_accepted(scenario, run))
+        .filter(|(law, _)| {
+            law.name() != laws::AVAILABILITY || !evidence::user_accepts_all_outages_at_run_end(scenario, run)
+        })
         .map(|(law, breach)| violation_to_reason(law.name(), breach, trace))
         .collect_vec();
     if reasons.iter().any(|reason| reason.law == laws::NO_LOSS) {
@@ -402,14 +404,14 @@ fn max_duration_violation(
 }
 
 /// How PodDisruptionBudgets blocked the upgrade, if they did. `blocker_message` says why it did not complete.
-fn classify_pdb_block(run: &Simulation, blocker_message: &str) -> Option<PdbBlock> {
+fn classify_pdb_block(run: &Simulation, blocker_message: &str) -> Option<HowPdbsBlockedUpgrade> {
     // Search the upgrade tool's error message too. A tool that fails at once never waits for an eviction, so only that
     // message shows that a PDB blocked it.
     let overlapping = blocker_message.contains(ApiError::SeveralBudgets.name());
     let rejected = unsatisfiable_pdb_error(run.world.spec()).is_some_and(|error| blocker_message.contains(&error));
     overlapping
-        .then_some(PdbBlock::Overlapping)
-        .or_else(|| rejected.then_some(PdbBlock::Exhausted))
+        .then_some(HowPdbsBlockedUpgrade::Overlapping)
+        .or_else(|| rejected.then_some(HowPdbsBlockedUpgrade::Exhausted))
         .or_else(|| run.actors.pdb_block_of_last_wait())
 }
 

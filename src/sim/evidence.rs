@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::actors::describe_eviction_denial;
 use super::pre_upgrade_problems::describe_exceeded_quota;
 use super::result::workloads::{
-    DelayedDnsQueryTime, ObservedWorkloadProblems, ProblemsByWorkload, WorkloadStateAtStop,
+    DelayedDnsQueryTime, ObservedWorkloadProblems, ProblemsByWorkload, WorkloadStateAtRunEnd,
 };
 use super::simulation::Simulation;
 use crate::base::{Collect, Span};
@@ -38,7 +38,7 @@ pub(super) fn collect_workload_problems(run: &Simulation, ending: &UpgradeEnding
         }
     }
     if let UpgradeEnding::Failed(why) | UpgradeEnding::Stalled(why) | UpgradeEnding::Horizon(why) = ending {
-        record_workload_states_at_stop(run, &mut all);
+        record_workload_states_at_run_end(run, &mut all);
         // Also blame a webhook if the upgrade tool's final error names its eviction denial. That can be the only
         // evidence, because an operator may have moved the pod after the tool gave up.
         for (_, webhook) in
@@ -101,7 +101,7 @@ fn record_delayed_dns_queries(run: &Simulation, all: &mut ProblemsByWorkload) {
     }
 }
 
-fn record_workload_states_at_stop(run: &Simulation, evidence_by_workload: &mut ProblemsByWorkload) {
+fn record_workload_states_at_run_end(run: &Simulation, evidence_by_workload: &mut ProblemsByWorkload) {
     let (world, store, spec) = (&run.world, run.world.store(), run.world.spec());
     let awaits_drain = |pod: &PodId| {
         let node = store.pods().now(*pod).node.map(|node| &world.cloud().instances()[node]);
@@ -112,11 +112,11 @@ fn record_workload_states_at_stop(run: &Simulation, evidence_by_workload: &mut P
     };
     let tool_awaits_annotation = run.actors.wait_reasons().any(|wait| matches!(wait, WaitReason::Annotation(_)));
     for app in spec.apps.ids() {
-        evidence_by_workload.entry(app).or_default().at_stop = WorkloadStateAtStop {
+        evidence_by_workload.entry(app).or_default().at_stop = WorkloadStateAtRunEnd {
             awaits_drain: store.pods_of(app).iter().any(awaits_drain),
             tool_awaits_annotation,
             has_unready_pod: store.pods_of(app).iter().any(|pod| !store.pods().now(*pod).ready),
-            ..WorkloadStateAtStop::default()
+            ..WorkloadStateAtRunEnd::default()
         };
     }
     for wait in run.actors.wait_reasons() {
@@ -136,7 +136,7 @@ fn pod_pending_reason(world: &World, app: AppId) -> Option<String> {
 }
 
 /// The lost requests and the time at risk of dropping them, excluding workloads whose problems the user accepted.
-pub(super) struct UnacceptedRequestLosses {
+pub(super) struct RequestLossesNotAcceptedByUser {
     pub(super) lost_requests: u64,
     pub(super) time_at_risk: Span,
 }
@@ -148,27 +148,31 @@ pub(super) fn unaccepted_request_losses(
     run: &Simulation,
     workloads: &ProblemsByWorkload,
     total_lost: u64,
-) -> UnacceptedRequestLosses {
+) -> RequestLossesNotAcceptedByUser {
     let now = run.world.now();
     let is_accepted = |app: &AppId| {
         let evidence = workloads.get(app);
         evidence.is_some_and(|it| {
-            it.request_failure_severity().is_some_and(|severity| it.accepts_request_failure(scenario, *app, severity))
+            it.request_failure_severity()
+                .is_some_and(|severity| it.scenario_accepts_failed_requests(scenario, *app, severity))
         })
     };
     let Some(harms) = run.impact_tracker.as_ref().filter(|_| workloads.keys().any(is_accepted)) else {
-        return UnacceptedRequestLosses { lost_requests: total_lost, time_at_risk: run.statistics.exposed.total(now) };
+        return RequestLossesNotAcceptedByUser {
+            lost_requests: total_lost,
+            time_at_risk: run.statistics.exposed.total(now),
+        };
     };
     let effects =
         || harms.workloads.iter().filter(|(app, _)| !is_accepted(app)).flat_map(|(_, harm)| harm.symptoms.values());
-    UnacceptedRequestLosses {
+    RequestLossesNotAcceptedByUser {
         lost_requests: effects().map(|effect| effect.lost).sum(),
         time_at_risk: IntervalUnion::union_duration(effects().map(|effect| &effect.at_risk), now),
     }
 }
 
 /// Whether the user has accepted the outage of every workload that is unavailable at the end of the run.
-pub(super) fn are_all_final_outages_accepted(scenario: &Scenario, run: &Simulation) -> bool {
+pub(super) fn user_accepts_all_outages_at_run_end(scenario: &Scenario, run: &Simulation) -> bool {
     availability::unavailable_workloads(&run.statistics, &scenario.spec)
         .all(|(app, _)| scenario.accepts_finding(app, Severity::Outage))
 }

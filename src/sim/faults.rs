@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use super::node_positions::{current_control_plane_replica, nodes_by_group_position};
+use super::node_positions::{current_control_plane_replica, nodes_by_position_in_node_group};
 use super::progress::UpgradeProgress;
 use super::result::outcome::FiredFault;
 use crate::base::{Collect, Id, Name, Ratio, Span, Time};
@@ -43,7 +43,7 @@ pub(super) struct FaultInjector {
     /// `u32::MAX`.
     scripted_changes: Vec<ScriptedClusterChange>,
     /// Predetermined times for the first injections of randomly recurring faults, for rare-event estimates.
-    fixed_times: Option<Arc<FixedInjectionTimes>>,
+    fixed_times: Option<Arc<PredeterminedFaultInjectionTimes>>,
 }
 
 /// A change other than a fault that a control run (a run without the upgrade) makes to the cluster.
@@ -56,7 +56,7 @@ pub(crate) enum ScriptedClusterChange {
 
 /// Predetermined times for all injections of randomly recurring faults before `until`. Later ones stay random.
 #[derive(Clone, Debug)]
-pub(crate) struct FixedInjectionTimes {
+pub(crate) struct PredeterminedFaultInjectionTimes {
     pub(crate) until: Time,
     /// The time of each injection and the index of its fault in the scenario, in time order.
     pub(crate) times: Vec<(Time, usize)>,
@@ -85,7 +85,7 @@ enum FaultState {
 impl FaultInjector {
     pub(super) fn new(scenario: &Scenario, world: &mut World) -> FaultInjector {
         let specs: Arc<[FaultSpec]> = scenario.faults.clone().into();
-        let shares: Arc<[(usize, Ratio)]> = scenario.fault_progress_triggers().collect();
+        let shares: Arc<[(usize, Ratio)]> = scenario.faults_at_upgrade_percentages().collect();
         let stream = |index: usize| new_fault_random_stream(&specs[..index], &specs[index], world);
         let mut faults = FaultInjector {
             random_streams: (0..specs.len()).map(stream).collect_vec(),
@@ -158,7 +158,7 @@ impl FaultInjector {
         }
     }
 
-    pub(super) fn add_backdated_fault(
+    pub(super) fn add_fault_as_if_scheduled_earlier(
         &mut self,
         scheduled_event_count: u64,
         fault: FaultSpec,
@@ -168,7 +168,11 @@ impl FaultInjector {
         let index = self.states.len();
         self.add_fault(fault, None, world);
         self.set_fault_state(index, FaultState::Scheduled(at));
-        world.effects().queue.push_backdated(scheduled_event_count, at, Event::Fault(FaultId::from_index(index)));
+        world.effects().queue.push_with_earlier_sequence_number(
+            scheduled_event_count,
+            at,
+            Event::Fault(FaultId::from_index(index)),
+        );
     }
 
     fn schedule_injection(&mut self, fault_index: usize, at: Time, world: &mut World) {
@@ -202,7 +206,7 @@ impl FaultInjector {
         self.schedule_injection(fault_index, at, world);
     }
 
-    pub(super) fn set_fixed_injection_times(&mut self, arrivals: FixedInjectionTimes, world: &mut World) {
+    pub(super) fn set_fixed_injection_times(&mut self, arrivals: PredeterminedFaultInjectionTimes, world: &mut World) {
         self.fixed_times = Some(Arc::new(arrivals));
         self.resample_recurring_fault_times(world);
     }
@@ -231,13 +235,13 @@ impl FaultInjector {
     }
 
     /// Whether a fault injection or repair is still scheduled, ignoring repairs for which `is_noop_repair` is true.
-    pub(super) fn has_pending_non_noop_fault_event(&self, is_noop_repair: impl Fn(Disturbance) -> bool) -> bool {
+    pub(super) fn has_pending_injection_or_real_repair(&self, is_noop_repair: impl Fn(Disturbance) -> bool) -> bool {
         let past = |state: &&FaultState| matches!(state, FaultState::Injected(Some(mends)) if is_noop_repair(*mends));
         self.scheduled_count > 0 && self.states.iter().filter(past).count() < self.scheduled_count as usize
     }
 
     /// If the run has exactly one fault and it has yet to fire: its time, and its effect on the current cluster state.
-    pub(super) fn sole_pending_fault(&self, world: &World) -> Option<(Time, FaultActions)> {
+    pub(super) fn time_and_actions_of_only_pending_fault(&self, world: &World) -> Option<(Time, FaultActions)> {
         let ([spec], [FaultState::Scheduled(at)]) = (&self.specs[..], &self.states[..]) else { return None };
         let (disturbance, repair) = spec.strike(resolve_fault_target(spec.target, spec.kind.aim, world)?)?;
         Some((*at, FaultActions { disturbance, repair: repair.map(|(_, mends)| mends) }))
@@ -260,7 +264,7 @@ impl FaultInjector {
     /// Schedules the faults that this trace event triggers: the start of an upgrade phase, or reaching a percentage of
     /// the upgrade.
     pub(super) fn on_trace_event(&mut self, event: &ObservedEvent, world: &mut World) {
-        if self.progress.update(&event.fact, world) {
+        if self.progress.count_worker_if_processed(&event.fact, world) {
             for &(index, share) in Arc::clone(&self.progress_triggers).iter() {
                 if self.states[index] == FaultState::AwaitingTrigger
                     && self.progress.has_processed_worker_fraction(share)
@@ -396,7 +400,7 @@ fn resolve_fault_target(target: FaultTarget, target_kind: FaultTargetKind, world
     match target {
         FaultTarget::Master(of) => Some(master(current_control_plane_replica(world, of))),
         FaultTarget::Machine { pool, slot } => {
-            nodes_by_group_position(world, Some(pool)).get(slot as usize)?.map(ResolvedTarget::Node)
+            nodes_by_position_in_node_group(world, Some(pool)).get(slot as usize)?.map(ResolvedTarget::Node)
         }
         FaultTarget::Pod { app, ordinal } => {
             world.store().pods_of(app).get(ordinal as usize).map(|pod| ResolvedTarget::Pod(*pod))

@@ -1,7 +1,7 @@
 //! Forking of runs. A run is paused at the start of an upgrade phase or before a given time, and each clone continues
 //! with its own faults. A fork is byte-identical to a run that had the same fault from the start.
 
-use super::faults::{FixedInjectionTimes, ScriptedClusterChange};
+use super::faults::{PredeterminedFaultInjectionTimes, ScriptedClusterChange};
 use super::simulation::{RunError, Simulation};
 use crate::base::Time;
 use crate::fault::{FaultSpec, UpgradeUnitRef};
@@ -65,7 +65,8 @@ impl Simulation {
     /// `None`.
     fn upgrade_phases_started_since(&self, first_index: usize) -> Vec<StartedPhase> {
         let steps = &self.statistics.steps;
-        let of = |step: &crate::observe::figures::StepSpan| (self.to_fault_trigger_position(step.unit), step.phase);
+        let of =
+            |step: &crate::observe::figures::StepSpan| (self.upgrade_unit_ref_for_fault_trigger(step.unit), step.phase);
         let keeps_repeats = self.actors.runbook().is_some();
         let started = |index: usize| {
             let (unit, phase) = of(&steps[index]);
@@ -78,7 +79,7 @@ impl Simulation {
     }
 
     /// Converts a node or node group to the position by which fault triggers name it. `None` for a surge node.
-    fn to_fault_trigger_position(&self, unit: UpgradeUnit) -> Option<UpgradeUnitRef> {
+    fn upgrade_unit_ref_for_fault_trigger(&self, unit: UpgradeUnit) -> Option<UpgradeUnitRef> {
         let node = match unit {
             UpgradeUnit::Pool(pool) => return Some(UpgradeUnitRef::Pool(pool)),
             UpgradeUnit::Masters => return Some(UpgradeUnitRef::Masters),
@@ -128,7 +129,7 @@ impl Simulation {
     }
 
     /// Predetermines the early injection times of randomly recurring faults. Call it before the run starts.
-    pub(crate) fn set_fixed_injection_times(&mut self, arrivals: FixedInjectionTimes) {
+    pub(crate) fn set_fixed_injection_times(&mut self, arrivals: PredeterminedFaultInjectionTimes) {
         self.faults.set_fixed_injection_times(arrivals, &mut self.world);
     }
 
@@ -170,8 +171,8 @@ impl Simulation {
     /// Adds a fault that fires at `at` to a run that is paused just before `at`. The result equals a run that had the
     /// fault from the start, so that many faults can share one run up to `at`. For that, pass the value that
     /// [`Simulation::scheduled_event_count`] had when such a run would have queued the fault.
-    pub(crate) fn add_backdated_fault(&mut self, scheduled_event_count: u64, fault: FaultSpec, at: Time) {
-        self.faults.add_backdated_fault(scheduled_event_count, fault, at, &mut self.world);
+    pub(crate) fn add_fault_as_if_scheduled_earlier(&mut self, scheduled_event_count: u64, fault: FaultSpec, at: Time) {
+        self.faults.add_fault_as_if_scheduled_earlier(scheduled_event_count, fault, at, &mut self.world);
     }
 
     /// Clones a simulation that has not started, for a scenario that differs only in its simulated time limit.

@@ -10,7 +10,7 @@ use crate::world::cluster::World;
 use crate::world::ids::{MasterId, NodeId, PoolId};
 
 /// The node at each position of a node pool, or of the control plane if `group` is `None`.
-pub(super) fn nodes_by_group_position(world: &World, group: Option<PoolId>) -> Vec<Option<NodeId>> {
+pub(super) fn nodes_by_position_in_node_group(world: &World, group: Option<PoolId>) -> Vec<Option<NodeId>> {
     let (spec, instances) = (world.spec(), world.cloud().instances());
     let size = group.map_or(spec.control_plane.replicas, |pool| spec.pools[pool].count);
     let (mut positions, mut added) = (vec![None; size as usize], Vec::new());
@@ -37,6 +37,6 @@ pub(super) fn current_control_plane_replica(world: &World, master: MasterId) -> 
     if instances[world.machine_of(master)].running {
         return master;
     }
-    let occupant = nodes_by_group_position(world, None).get(master.0 as usize).copied().flatten();
+    let occupant = nodes_by_position_in_node_group(world, None).get(master.0 as usize).copied().flatten();
     occupant.and_then(|node| instances[node].master).unwrap_or(master)
 }

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::node_positions::{current_control_plane_replica, nodes_by_group_position};
+use super::node_positions::{current_control_plane_replica, nodes_by_position_in_node_group};
 use super::simulation::Simulation;
 use crate::base::{DynSort, Id, IdVec};
 use crate::fault::FaultTarget;
@@ -17,7 +17,7 @@ pub use self::{FaultTargetState as Situation, RunSnapshot as Scene, equivalence_
 
 /// When fault targets are compared, counts of other Ready pods or nodes are capped at this value. Higher counts are
 /// treated alike, because a workload with two other Ready pods keeps serving.
-pub(super) const READY_PEER_POD_OR_NODE_CAP: u32 = 2;
+pub(super) const MAX_COUNTED_OTHER_READY_PODS_OR_NODES: u32 = 2;
 
 /// The upgrade status of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -116,7 +116,8 @@ impl Simulation {
     /// Takes a snapshot of the fault targets. `likeness` maps each workload to an id that equivalent workloads share.
     pub fn scene<'r>(&'r self, likeness: &'r IdVec<AppId, u32>) -> RunSnapshot<'r> {
         let (instances, progress) = (self.world.cloud().instances(), self.node_upgrade_status());
-        let machines = self.world.spec().pools.ids().map(|pool| nodes_by_group_position(&self.world, Some(pool)));
+        let machines =
+            self.world.spec().pools.ids().map(|pool| nodes_by_position_in_node_group(&self.world, Some(pool)));
         let store = self.world.store();
         let ready = |app: AppId| {
             let pods = store.pods_of(app).iter();
@@ -150,20 +151,20 @@ impl RunSnapshot<'_> {
             .iter()
             .filter(|came| **came != Progress::Ahead)
             .count() as u32;
-        all.saturating_sub(touched).min(READY_PEER_POD_OR_NODE_CAP)
+        all.saturating_sub(touched).min(MAX_COUNTED_OTHER_READY_PODS_OR_NODES)
     }
 
     /// The current state of a fault target.
     pub fn of(&self, target: FaultTarget) -> FaultTargetState {
         match target {
-            FaultTarget::Machine { pool, slot } => self.classify_worker_state(pool, slot),
+            FaultTarget::Machine { pool, slot } => self.worker_node_fault_target_state(pool, slot),
             FaultTarget::Pod { app, ordinal } => {
                 let pod = self.run.world.store().pods_of(app).get(ordinal as usize);
                 pod.map_or(FaultTargetState::Alone, |pod| self.classify_pod_state(*pod))
             }
             FaultTarget::App(app) => FaultTargetState::App(
                 self.equivalence_class_ids[app],
-                self.ready_pods[app].min(READY_PEER_POD_OR_NODE_CAP),
+                self.ready_pods[app].min(MAX_COUNTED_OTHER_READY_PODS_OR_NODES),
             ),
             FaultTarget::Master(master) => {
                 self.classify_control_plane_node(current_control_plane_replica(&self.run.world, master))
@@ -189,7 +190,7 @@ impl RunSnapshot<'_> {
 
     /// Returns an ID that a replicated application's pods share if they have the same workload and role (leader or
     /// not). The effect of losing such a pod depends on its role and its peers' data. `None` for other pods.
-    fn leader_or_follower_class_id(&self, pod: PodId) -> Option<u32> {
+    fn workload_and_leader_role_id(&self, pod: PodId) -> Option<u32> {
         let store = self.run.world.store();
         let is_leader = store.replicated_app_status(store.pods().app(pod))?.leader == Some(pod);
         Some(u32::MAX - 2 * store.pods().app(pod).0 - u32::from(is_leader))
@@ -200,18 +201,18 @@ impl RunSnapshot<'_> {
         let host = object.node.map(|node| &self.run.world.cloud().instances()[node]);
         let elsewhere = self.ready_pods[object.app] - u32::from(object.is_healthy());
         FaultTargetState::Pod {
-            app: self.leader_or_follower_class_id(pod).unwrap_or(self.equivalence_class_ids[object.app]),
+            app: self.workload_and_leader_role_id(pod).unwrap_or(self.equivalence_class_ids[object.app]),
             ready: object.is_healthy(),
-            elsewhere: elsewhere.min(READY_PEER_POD_OR_NODE_CAP),
+            elsewhere: elsewhere.min(MAX_COUNTED_OTHER_READY_PODS_OR_NODES),
             progress: host.map_or(Progress::Ahead, |host| self.progress.status_of(host.pool, host.slot)),
             neighbours: match (self.run.world.spec().apps[object.app].volume.is_some(), object.node) {
                 (true, Some(node)) => self.other_ready_nodes_in_pool_zone(node),
-                _ => READY_PEER_POD_OR_NODE_CAP,
+                _ => MAX_COUNTED_OTHER_READY_PODS_OR_NODES,
             },
         }
     }
 
-    fn classify_worker_state(&self, pool: PoolId, slot: u32) -> FaultTargetState {
+    fn worker_node_fault_target_state(&self, pool: PoolId, slot: u32) -> FaultTargetState {
         let Some(Some(node)) = self.nodes_by_pool_slot[pool].get(slot as usize) else { return FaultTargetState::Alone };
         let store = self.run.world.store();
         let mut here: BTreeMap<AppId, u32> = BTreeMap::new();
@@ -220,12 +221,15 @@ impl RunSnapshot<'_> {
             *here.entry(object.app).or_default() += u32::from(object.is_healthy());
         }
         let elsewhere = |(app, here): (&AppId, &u32)| {
-            ((self.ready_pods[*app] - here).min(READY_PEER_POD_OR_NODE_CAP), self.equivalence_class_ids[*app])
+            (
+                (self.ready_pods[*app] - here).min(MAX_COUNTED_OTHER_READY_PODS_OR_NODES),
+                self.equivalence_class_ids[*app],
+            )
         };
         let all = here.iter().filter(|(_, here)| **here > 0).map(elsewhere).collect::<Vec<_>>();
-        let fewest = all.iter().map(|(elsewhere, _)| *elsewhere).min().unwrap_or(READY_PEER_POD_OR_NODE_CAP);
+        let fewest = all.iter().map(|(elsewhere, _)| *elsewhere).min().unwrap_or(MAX_COUNTED_OTHER_READY_PODS_OR_NODES);
         let mut apps = all.into_iter().filter(|(count, _)| *count == fewest).map(|(_, app)| app).collect::<Vec<_>>();
-        apps.extend(store.pods_on(*node).iter().filter_map(|pod| self.leader_or_follower_class_id(*pod)));
+        apps.extend(store.pods_on(*node).iter().filter_map(|pod| self.workload_and_leader_role_id(*pod)));
         apps.dyn_sort();
         apps.dedup();
         let (progress, neighbours) =
@@ -233,14 +237,14 @@ impl RunSnapshot<'_> {
         FaultTargetState::Machine { group: pool, neighbours, progress, elsewhere: fewest, apps }
     }
 
-    /// The number of other Ready nodes in the same pool and zone, capped at `READY_PEER_POD_OR_NODE_CAP`.
+    /// The number of other Ready nodes in the same pool and zone, capped at `MAX_COUNTED_OTHER_READY_PODS_OR_NODES`.
     fn other_ready_nodes_in_pool_zone(&self, node: NodeId) -> u32 {
         let instances = self.run.world.cloud().instances();
         let place = |node: NodeId| (instances[node].pool, instances[node].zone);
         self.ready_nodes_by_pool_zone
             .get(&place(node))
             .map_or(0, |ready| ready.saturating_sub(1))
-            .min(READY_PEER_POD_OR_NODE_CAP)
+            .min(MAX_COUNTED_OTHER_READY_PODS_OR_NODES)
     }
 
     fn classify_control_plane_node(&self, master: MasterId) -> FaultTargetState {
@@ -272,7 +276,7 @@ pub fn equivalence_classes(spec: &Spec) -> IdVec<AppId, u32> {
     let number = |app: AppId| {
         let mut own = spec.apps[app].clone();
         own.name.clear();
-        own.replicas = own.replicas.min(READY_PEER_POD_OR_NODE_CAP + 1);
+        own.replicas = own.replicas.min(MAX_COUNTED_OTHER_READY_PODS_OR_NODES + 1);
         (own.cpu, own.memory) = (0, 0);
         let next = known.len() as u32;
         *known.entry(format!("{own:?} {:?} {:?}", budgets[app], clients[app])).or_insert(next)

@@ -12,7 +12,7 @@ use crate::base::{IdVec, Name, Ratio, Span, Time};
 use crate::engine::Dist;
 use crate::observe::digest::{Digest, StableNames};
 use crate::observe::figures::{PdbDemand, RunStatistics};
-use crate::observe::harm::{ImpactTracker, RunState};
+use crate::observe::harm::{RunState, WorkloadImpactTracker};
 use crate::observe::identities::StatefulIdentities;
 use crate::observe::invariants::{SelfCheckFailure, SelfChecks};
 use crate::observe::laws::UpgradeEnding;
@@ -36,7 +36,7 @@ const EVENTS_PER_PROGRESS_REPORT: u64 = 16_384;
 const MIN_UPGRADE_STALL_TIMEOUT: Span = Span::mins(10);
 /// Upper bound on one cycle of a background controller. The cluster-autoscaler gives up on a node after 15 min and
 /// backs off from its group for up to 30 min. Node auto-repair drains for an hour.
-const MAX_BACKGROUND_CONTROLLER_CYCLE: Span = Span::mins(60);
+const MAX_AUTOSCALER_OR_AUTO_REPAIR_CYCLE: Span = Span::mins(60);
 
 /// The event number for trace events that no simulation event caused: those of the initial state and of the run's end.
 const NO_EVENT_ID: u64 = u32::MAX as u64;
@@ -102,7 +102,7 @@ pub struct Simulation {
     pub(super) statistics: RunStatistics,
     /// Tracks request failures and outages per workload. `None` if the run needs only totals and its verdict does not
     /// depend on which workload is affected.
-    pub(super) impact_tracker: Option<Box<ImpactTracker>>,
+    pub(super) impact_tracker: Option<Box<WorkloadImpactTracker>>,
     pub(super) accepts_findings: bool,
     pub(super) custom_invariants: InvariantMonitor,
     invariants: SelfChecks,
@@ -191,7 +191,7 @@ impl Simulation {
             statistics: figures,
             impact_tracker: Some(Box::default()),
             accepts_findings: scenario.accepted_findings().next().is_some()
-                || !scenario.time_at_risk_limits().is_empty(),
+                || !scenario.request_loss_risk_time_limits().is_empty(),
             custom_invariants: InvariantMonitor::new(scenario.own.laws()),
             invariants: SelfChecks::new(&spec),
             digest: Digest::default(),
@@ -226,7 +226,7 @@ impl Simulation {
                 ending = Some((at, found));
             }
             if next > end.min(horizon) || next == Time::NEVER {
-                let last = self.stop_time(ending.as_ref().map(|(at, _)| *at), end);
+                let last = self.simulation_stop_time(ending.as_ref().map(|(at, _)| *at), end);
                 if next > last.min(horizon) || next == Time::NEVER {
                     let (ending, limit) = match ending {
                         Some((_, ending)) => (ending, SimulationLimitReached::None),
@@ -256,7 +256,7 @@ impl Simulation {
     /// When to stop a run whose upgrade finished at `upgrade_end` and whose observation period lasts until
     /// `observation_end`. The run is extended while an unavailable workload can still recover. The result does not
     /// depend on client traffic.
-    fn stop_time(&self, upgrade_end: Option<Time>, observation_end: Time) -> Time {
+    fn simulation_stop_time(&self, upgrade_end: Option<Time>, observation_end: Time) -> Time {
         let is_down = || availability::unavailable_workloads(&self.statistics, self.world.spec()).next().is_some();
         match upgrade_end {
             Some(at) if is_down() => observation_end.max(at + self.stall_timeout),
@@ -295,10 +295,10 @@ impl Simulation {
             return Some((now, ending));
         }
         let others =
-            if self.actors.has_background_work_pending() { MAX_BACKGROUND_CONTROLLER_CYCLE } else { Span::ZERO };
+            if self.actors.has_background_work_pending() { MAX_AUTOSCALER_OR_AUTO_REPAIR_CYCLE } else { Span::ZERO };
         let given_up =
             self.statistics.last_progress.max(self.faults.last_injection_or_repair_at()) + self.stall_timeout + others;
-        let waits = !self.actors.tool_or_rollout_has_wakeup() && !self.faults.has_pending_inject_or_repair();
+        let waits = !self.actors.is_upgrade_tool_or_rollout_waiting() && !self.faults.has_pending_inject_or_repair();
         (waits && next_event_time > given_up)
             .then(|| (now.max(given_up), UpgradeEnding::Stalled(self.actors.describe_upgrade_blocker(&self.world))))
     }
@@ -308,7 +308,7 @@ impl Simulation {
         let Some(popped) = self.world.effects().queue.pop() else { return Ok(()) };
         let (seq, pushed) = (popped.seq, self.world.effects().queue.pushed());
         self.event_count += 1;
-        self.check_events_per_instant(popped.at)?;
+        self.enforce_max_events_at_same_time(popped.at)?;
         if let Some(outside) = self.world.step(popped) {
             self.handle_actor_or_fault_event(outside);
         }
@@ -342,7 +342,7 @@ impl Simulation {
         }
     }
 
-    fn check_events_per_instant(&mut self, at: Time) -> Result<(), RunError> {
+    fn enforce_max_events_at_same_time(&mut self, at: Time) -> Result<(), RunError> {
         self.events_at_instant =
             if self.events_at_instant.0 == at { (at, self.events_at_instant.1 + 1) } else { (at, 1) };
         match self.events_at_instant.1 > MAX_EVENTS_PER_INSTANT {

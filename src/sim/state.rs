@@ -1,6 +1,6 @@
 //! A summary of cluster health without object names, used to detect that a run has recovered from a fault.
 
-use super::scene::{Progress, READY_PEER_POD_OR_NODE_CAP};
+use super::scene::{MAX_COUNTED_OTHER_READY_PODS_OR_NODES, Progress};
 use super::simulation::Simulation;
 use crate::world::ids::{AppId, NodeId};
 use crate::world::store::{Component, NodeReady};
@@ -35,12 +35,12 @@ struct InfrastructureHealth {
 
 #[derive(Clone, Debug)]
 enum WorkloadHealth {
-    PerNode(Vec<PodsPerNode>),
+    PerNode(Vec<UpgradeStatusAndReadyPodsPerNode>),
     PerWorkload(Vec<WorkloadRedundancy>),
 }
 
 /// For each node that hosts a workload: its upgrade status and the workload's Ready pods on it. Sorted.
-type PodsPerNode = Vec<(Progress, u32)>;
+type UpgradeStatusAndReadyPodsPerNode = Vec<(Progress, u32)>;
 
 /// A workload's number of Ready pods, and how many would remain if any one node that still awaits its upgrade were
 /// lost. The second number is capped at two.
@@ -51,12 +51,12 @@ struct WorkloadRedundancy {
 }
 
 impl WorkloadRedundancy {
-    fn from_pods_per_node(hosts: &PodsPerNode) -> WorkloadRedundancy {
+    fn from_pods_per_node(hosts: &UpgradeStatusAndReadyPodsPerNode) -> WorkloadRedundancy {
         let ready = hosts.iter().map(|(_, pods)| pods).sum();
         let at_stake = hosts.iter().filter(|(came, _)| *came != Progress::Behind).map(|(_, pods)| *pods).max();
         WorkloadRedundancy {
             ready_pods: ready,
-            ready_after_node_loss: READY_PEER_POD_OR_NODE_CAP.min(ready - at_stake.unwrap_or(0)),
+            ready_after_node_loss: MAX_COUNTED_OTHER_READY_PODS_OR_NODES.min(ready - at_stake.unwrap_or(0)),
         }
     }
 
@@ -68,9 +68,13 @@ impl WorkloadRedundancy {
 impl ClusterHealth {
     pub(super) fn measure(run: &Simulation, granularity: RecoveryCheckGranularity) -> ClusterHealth {
         let pods = match granularity {
-            RecoveryCheckGranularity::PodsPerNode => WorkloadHealth::PerNode(pods_per_node(run).collect::<Vec<_>>()),
+            RecoveryCheckGranularity::PodsPerNode => {
+                WorkloadHealth::PerNode(ready_pods_per_node_by_workload(run).collect::<Vec<_>>())
+            }
             RecoveryCheckGranularity::WorkloadRedundancy => WorkloadHealth::PerWorkload(
-                pods_per_node(run).map(|hosts| WorkloadRedundancy::from_pods_per_node(&hosts)).collect::<Vec<_>>(),
+                ready_pods_per_node_by_workload(run)
+                    .map(|hosts| WorkloadRedundancy::from_pods_per_node(&hosts))
+                    .collect::<Vec<_>>(),
             ),
         };
         ClusterHealth { infrastructure: InfrastructureHealth::measure(run), workloads: pods }
@@ -80,8 +84,10 @@ impl ClusterHealth {
     pub(super) fn is_restored_in(&self, run: &Simulation) -> bool {
         self.infrastructure == InfrastructureHealth::measure(run)
             && match &self.workloads {
-                WorkloadHealth::PerNode(apps) => pods_per_node(run).zip(apps).all(|(hosts, calm)| hosts == *calm),
-                WorkloadHealth::PerWorkload(apps) => pods_per_node(run)
+                WorkloadHealth::PerNode(apps) => {
+                    ready_pods_per_node_by_workload(run).zip(apps).all(|(hosts, calm)| hosts == *calm)
+                }
+                WorkloadHealth::PerWorkload(apps) => ready_pods_per_node_by_workload(run)
                     .zip(apps)
                     .all(|(hosts, calm)| WorkloadRedundancy::from_pods_per_node(&hosts).is_at_least(*calm)),
             }
@@ -95,7 +101,7 @@ impl InfrastructureHealth {
         let ready = || nodes().filter(|node| node.exists && node.ready == NodeReady::True);
         let masters = || world.control_plane_replicas();
         let held = |component| world.store().lease(component).0.holder.is_some();
-        let serves = world.etcd().serving_predicate();
+        let serves = world.etcd().serving_members_predicate();
         InfrastructureHealth {
             ready_and_schedulable_nodes: (ready().count(), ready().filter(|node| !node.unschedulable).count()),
             ready_api_servers_and_etcd_members: (
@@ -109,7 +115,7 @@ impl InfrastructureHealth {
 }
 
 /// The distribution of Ready pods over nodes, for each workload.
-fn pods_per_node(run: &Simulation) -> impl Iterator<Item = PodsPerNode> {
+fn ready_pods_per_node_by_workload(run: &Simulation) -> impl Iterator<Item = UpgradeStatusAndReadyPodsPerNode> {
     let (store, machines, reached) = (run.world.store(), run.world.cloud().instances(), run.node_upgrade_status());
     let mut nodes: Vec<NodeId> = Vec::new();
     run.world.spec().apps.ids().map(move |app: AppId| {
@@ -119,7 +125,7 @@ fn pods_per_node(run: &Simulation) -> impl Iterator<Item = PodsPerNode> {
         nodes.sort_unstable();
         let host =
             |pods: &[NodeId]| (reached.status_of(machines[pods[0]].pool, machines[pods[0]].slot), pods.len() as u32);
-        let mut hosts: PodsPerNode = nodes.chunk_by(NodeId::eq).map(host).collect::<Vec<_>>();
+        let mut hosts: UpgradeStatusAndReadyPodsPerNode = nodes.chunk_by(NodeId::eq).map(host).collect::<Vec<_>>();
         hosts.sort_unstable();
         hosts
     })
@@ -132,7 +138,7 @@ mod tests {
 
     #[test]
     fn redundancy_drops_with_fewer_pods_or_all_pods_on_one_undrained_node() {
-        let reaches = |hosts: PodsPerNode| {
+        let reaches = |hosts: UpgradeStatusAndReadyPodsPerNode| {
             WorkloadRedundancy::from_pods_per_node(&hosts)
                 .is_at_least(WorkloadRedundancy::from_pods_per_node(&vec![(Ahead, 1), (Ahead, 1)]))
         };

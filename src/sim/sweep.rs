@@ -56,7 +56,7 @@ pub fn sweep(scenario: &Scenario, seeds: Range<u64>, jobs: usize) -> Result<Swee
         Ok(finished) => Ok(SeedRunSummary::from_outcome(&finished.outcome)),
         Err(error) => Err(error.to_string()),
     };
-    sweep_seeds_with(one, seeds, jobs)
+    run_seeds_in_parallel(one, seeds, jobs)
 }
 
 /// The results of one seed's run that are aggregated when a scenario is run with many seeds.
@@ -80,7 +80,7 @@ impl SeedRunSummary {
     }
 }
 
-fn sweep_seeds_with(
+fn run_seeds_in_parallel(
     run_seed: impl Fn(u64) -> Result<SeedRunSummary, String> + Sync,
     seeds: Range<u64>,
     jobs: usize,
@@ -148,19 +148,25 @@ mod tests {
 
     #[test]
     fn seed_sweep_totals_do_not_depend_on_the_thread_count() {
-        let alone = sweep_seeds_with(fake_run_summary, 0..2_000, 1).expect("a thread");
+        let alone = run_seeds_in_parallel(fake_run_summary, 0..2_000, 1).expect("a thread");
         assert_eq!((alone.holds, alone.refuted, alone.undecided), (667, 667, 666));
         assert_eq!((alone.events, alone.sent, alone.lost), (1_999_000, 3_998_000, 2_000));
         for jobs in [2, 3, 7] {
-            assert_eq!(alone, sweep_seeds_with(fake_run_summary, 0..2_000, jobs).expect("threads"), "{jobs} threads");
+            assert_eq!(
+                alone,
+                run_seeds_in_parallel(fake_run_summary, 0..2_000, jobs).expect("threads"),
+                "{jobs} threads"
+            );
         }
     }
 
     #[test]
     fn the_sweep_digest_changes_when_two_seeds_swap_results() {
         let swapped = |seed: u64| fake_run_summary(if seed < 2 { 1 - seed } else { seed });
-        let (first, second) =
-            (sweep_seeds_with(fake_run_summary, 0..3, 2).expect("threads"), sweep_seeds_with(swapped, 0..3, 2));
+        let (first, second) = (
+            run_seeds_in_parallel(fake_run_summary, 0..3, 2).expect("threads"),
+            run_seeds_in_parallel(swapped, 0..3, 2),
+        );
         assert_ne!(first.digest, second.expect("threads").digest);
     }
 
@@ -171,7 +177,7 @@ mod tests {
             5 => panic!("out of place"),
             seed => fake_run_summary(seed),
         };
-        let found = sweep_seeds_with(one, 0..9, 2).expect("threads");
+        let found = run_seeds_in_parallel(one, 0..9, 2).expect("threads");
         let failed = |seed, why: &str| FailedSeed { seed, why: why.to_owned() };
         assert_eq!(found.failed, [failed(3, "a law was broken"), failed(5, "out of place")]);
         assert_eq!(found.holds + found.refuted + found.undecided, 7);
@@ -179,7 +185,7 @@ mod tests {
 
     #[test]
     fn an_empty_seed_range_gives_zero_totals() {
-        let found = sweep_seeds_with(fake_run_summary, 4..4, 1).expect("a thread");
+        let found = run_seeds_in_parallel(fake_run_summary, 4..4, 1).expect("a thread");
         assert_eq!((found.holds + found.refuted + found.undecided, found.failed.len()), (0, 0));
     }
 }

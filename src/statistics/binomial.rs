@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn a_95_percent_interval_almost_never_covers_under_927_of_1000_trials() {
+    fn fewer_than_927_successes_in_1000_trials_at_95_percent_are_implausible() {
         // For X ~ binomial(1000, 0.95), summing term by term gives P(X <= 926) = 0.000648 and P(X <= 927) = 0.001006.
         assert_eq!(fewest_plausible(1_000, 0.95, 0.001), 927);
         assert_close(at_most(926, 1_000, 0.95), 6.476_167_4e-4, 1e-7);

@@ -137,7 +137,7 @@ mod tests {
     impl RandomWalk {
         /// Returns the exact probability of reaching `upper_bound` (n), by the gambler's ruin formula `((q/p) - 1) /
         /// ((q/p)^n - 1)`.
-        fn chance_of_upper_bound(&self) -> f64 {
+        fn probability_of_reaching_upper_bound(&self) -> f64 {
             let odds = (1.0 - self.up_probability) / self.up_probability;
             (odds - 1.0) / (libm::pow(odds, self.upper_bound as f64) - 1.0)
         }
@@ -170,7 +170,7 @@ mod tests {
     fn a_one_in_ten_million_event_is_estimated_with_a_few_thousand_runs() {
         let walk = RandomWalk { up_probability: 0.3, upper_bound: 21, level_spacing: 2 };
         let found = estimate(&run_rare_event_replicates(&walk, 500, 40), walk.levels(), 0.9999);
-        let known = walk.chance_of_upper_bound();
+        let known = walk.probability_of_reaching_upper_bound();
         assert!(known < 3e-8 && found.interval.contains(known), "{known} {found:?}");
         assert!(found.interval.width() < known, "{known} {found:?}");
     }
@@ -180,14 +180,18 @@ mod tests {
         let walk = RandomWalk { up_probability: 0.1, upper_bound: 13, level_spacing: 6 };
         let found = estimate(&run_rare_event_replicates(&walk, 100, 10), walk.levels(), 0.95);
         assert_eq!((found.mean, found.interval.low), (0.0, 0.0));
-        assert!((walk.chance_of_upper_bound()..0.004).contains(&found.interval.high), "{found:?}");
+        assert!((walk.probability_of_reaching_upper_bound()..0.004).contains(&found.interval.high), "{found:?}");
     }
 
     #[test]
     fn the_rare_event_estimate_is_unbiased_even_if_most_replicates_miss_it() {
         let walk = RandomWalk { up_probability: 0.35, upper_bound: 7, level_spacing: 3 };
         let found = estimate(&run_rare_event_replicates(&walk, 4, 40_000), walk.levels(), 0.9999);
-        assert!(found.interval.contains(walk.chance_of_upper_bound()), "{} {found:?}", walk.chance_of_upper_bound());
+        assert!(
+            found.interval.contains(walk.probability_of_reaching_upper_bound()),
+            "{} {found:?}",
+            walk.probability_of_reaching_upper_bound()
+        );
     }
 
     #[test]
@@ -196,7 +200,7 @@ mod tests {
         let covers = |seed: u64| {
             let all: Vec<Replicate> =
                 (0..20).map(|one| replicate(&walk, 100, seed * 1_000 + one).expect("a walk ends")).collect();
-            estimate(&all, walk.levels(), 0.95).interval.contains(walk.chance_of_upper_bound())
+            estimate(&all, walk.levels(), 0.95).interval.contains(walk.probability_of_reaching_upper_bound())
         };
         let covered = (1..=300).filter(|seed| covers(*seed)).count();
         // With 95% coverage, 285 of 300 intervals should contain the true value; fewer than 271 has probability 1e-4.

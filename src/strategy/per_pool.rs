@@ -63,7 +63,7 @@ const AKS_PER_POOL_SETTING_KEYS: &[&str] = &[
     "node_timeout",
 ];
 
-const fn plan_based_tool(
+const fn tool_built_from_upgrade_plan(
     strategy: &'static StrategyEntry,
     family: CompatibleToolFamily,
     build_run: fn(&SettingValues) -> PlanExecutor,
@@ -88,107 +88,107 @@ const fn kops_tool(strategy: &'static StrategyEntry, release: KopsReleaseBehavio
 
 /// Every strategy that a `[[node_pool]]` can configure.
 pub(crate) static PER_POOL_UPGRADE_TOOLS: &[PerPoolUpgradeTool] = &[
-    kops_tool(&kops::KOPS, KopsReleaseBehavior::CURRENT),
-    kops_tool(&kops::KOPS_1_30, KopsReleaseBehavior::V1_30),
-    kops_tool(&kops::KOPS_1_15, KopsReleaseBehavior::V1_15),
-    kops_tool(&kops::KOPS_2018, KopsReleaseBehavior::V1_9),
-    plan_based_tool(
+    kops_tool(&kops::KOPS, KopsReleaseBehavior::SINCE_KOPS_1_32),
+    kops_tool(&kops::KOPS_1_30, KopsReleaseBehavior::KOPS_1_24_TO_1_30),
+    kops_tool(&kops::KOPS_1_15, KopsReleaseBehavior::OF_KOPS_1_15),
+    kops_tool(&kops::KOPS_2018, KopsReleaseBehavior::KOPS_1_9_TO_1_12),
+    tool_built_from_upgrade_plan(
         &eks_managed::EKS_MANAGED,
         CompatibleToolFamily::Eks,
         |it| PlanExecutor::new(eks_managed::eks_managed_upgrade_plan(it, true)),
         EKS_PER_POOL_SETTING_KEYS,
     ),
-    plan_based_tool(
+    tool_built_from_upgrade_plan(
         &eks_managed::EKS_MANAGED_MINIMAL,
         CompatibleToolFamily::Eks,
         |it| PlanExecutor::new(eks_managed::eks_managed_upgrade_plan(it, false)),
         EKS_PER_POOL_SETTING_KEYS,
     ),
-    plan_based_tool(
+    tool_built_from_upgrade_plan(
         &eks_auto::EKS_AUTO,
         CompatibleToolFamily::Eks,
         eks_auto::eks_auto_mode_upgrade_tool,
         &["budget", "termination_grace_period", "command_timeout"],
     ),
-    plan_based_tool(
+    tool_built_from_upgrade_plan(
         &eksctl::EKSCTL,
         CompatibleToolFamily::Eks,
         eksctl::eksctl_upgrade_tool,
         &["parallel", "drain_timeout", "max_grace_period", "disable_eviction"],
     ),
-    plan_based_tool(
+    tool_built_from_upgrade_plan(
         &gke_surge::GKE_SURGE,
         CompatibleToolFamily::Gke,
         |it| PlanExecutor::new(gke_surge::gke_surge_upgrade_plan(it)),
         &["max_surge", "max_unavailable", "drain_limit", "node_timeout"],
     ),
-    plan_based_tool(
+    tool_built_from_upgrade_plan(
         &gke_blue_green::GKE_BLUE_GREEN,
         CompatibleToolFamily::Gke,
         |it| PlanExecutor::new(gke_blue_green::gke_blue_green_plan(it)),
         &["batch", "batch_soak_duration", "node_pool_soak_duration", "drain_limit", "node_timeout"],
     ),
-    plan_based_tool(
+    tool_built_from_upgrade_plan(
         &gke_autopilot::GKE_AUTOPILOT,
         CompatibleToolFamily::Gke,
         gke_autopilot::gke_autopilot_upgrade_tool,
         &["nodes_at_once", "spot", "drain_limit"],
     ),
-    plan_based_tool(
+    tool_built_from_upgrade_plan(
         &aks::AKS_ROLLING,
         CompatibleToolFamily::Aks,
         |it| PlanExecutor::new(aks::aks_rolling_upgrade_plan(it)),
         AKS_PER_POOL_SETTING_KEYS,
     ),
-    plan_based_tool(
+    tool_built_from_upgrade_plan(
         &aks::AKS_BLUE_GREEN,
         CompatibleToolFamily::Aks,
         |it| PlanExecutor::new(aks::aks_blue_green_plan(it)),
         &["drain_batch_size", "drain_timeout", "batch_soak_duration", "final_soak_duration"],
     ),
-    plan_based_tool(
+    tool_built_from_upgrade_plan(
         &aks_auto_upgrade::AKS_AUTO_UPGRADE,
         CompatibleToolFamily::Standalone,
         |it| PlanExecutor::new(aks_auto_upgrade::aks_auto_upgrade_plan(it)),
         AKS_PER_POOL_SETTING_KEYS,
     ),
-    plan_based_tool(
+    tool_built_from_upgrade_plan(
         &karpenter_drift::KARPENTER_DRIFT,
         CompatibleToolFamily::Karpenter,
         karpenter_drift::karpenter_drift_tool,
         &["budget", "scheduled_budget", "schedule", "duration", "termination_grace_period", "command_timeout"],
     ),
-    plan_based_tool(
+    tool_built_from_upgrade_plan(
         &karpenter_expiration::KARPENTER_EXPIRATION,
         CompatibleToolFamily::Karpenter,
         karpenter_expiration::karpenter_expiration_tool,
         &["of_one_age", "termination_grace_period"],
     ),
-    plan_based_tool(
+    tool_built_from_upgrade_plan(
         &cluster_api::CLUSTER_API,
         CompatibleToolFamily::Standalone,
         |it| PlanExecutor::new(cluster_api::cluster_api_upgrade_plan(it)),
         &["max_surge", "max_unavailable", "min_ready_seconds", "node_drain_timeout"],
     ),
-    plan_based_tool(
+    tool_built_from_upgrade_plan(
         &gardener_mcm::GARDENER_MCM,
         CompatibleToolFamily::Standalone,
         |it| PlanExecutor::new(gardener_mcm::gardener_upgrade_plan(it)),
         &["max_surge", "max_unavailable", "machine_creation_timeout", "machine_drain_timeout", "max_evict_retries"],
     ),
-    plan_based_tool(
+    tool_built_from_upgrade_plan(
         &kubeadm::KUBEADM,
         CompatibleToolFamily::Standalone,
         |it| PlanExecutor::new(kubeadm::kubeadm_upgrade_plan(it)),
         &["workers_at_once", "drain_timeout"],
     ),
-    plan_based_tool(
+    tool_built_from_upgrade_plan(
         &kubeone::KUBEONE,
         CompatibleToolFamily::Standalone,
         |it| PlanExecutor::new(kubeone::kubeone_upgrade_plan(it)),
         &["max_surge", "max_unavailable"],
     ),
-    plan_based_tool(
+    tool_built_from_upgrade_plan(
         &openshift_mco::OPENSHIFT_MCO,
         CompatibleToolFamily::Standalone,
         |it| PlanExecutor::new(openshift_mco::openshift_upgrade_plan(it)),
@@ -254,7 +254,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn per_pool_settings_exist_and_each_tool_builds_like_its_strategy() {
+    fn per_pool_keys_are_real_settings_and_no_override_builds_the_plain_strategy() {
         for tool in PER_POOL_UPGRADE_TOOLS {
             let entry = tool.strategy.entry;
             for key in tool.per_pool_setting_keys {

@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn upgrading_by_one_minor_version_a_patch_or_nothing_is_allowed() {
+    fn the_next_minor_version_a_newer_patch_and_the_same_version_are_allowed() {
         assert_eq!(check_version_change("1.14.10", "1.15.7"), Ok(()));
         assert_eq!(check_version_change("1.15.7", "1.15.10"), Ok(()));
         assert_eq!(check_version_change("1.15.7", "1.15.7"), Ok(()));

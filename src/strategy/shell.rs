@@ -6,7 +6,7 @@ use crate::engine::Dist;
 use crate::strategy::drain::{DELETION_POLL, DrainSettings};
 use crate::strategy::turn::ActorTurn;
 
-pub(crate) const COMMAND_STARTUP_TIME_SETTING: Setting = Setting {
+pub(crate) const SHELL_COMMAND_STARTUP_TIME_SETTING: Setting = Setting {
     key: "command_time",
     about: "Startup time of each shell command, such as kubectl, until it sends its first request or signal. Covers \
             process start, loading the configuration, the TLS handshake and API discovery.",

@@ -198,7 +198,7 @@ impl WakeupSet {
         self.wait_reasons.push(reason);
     }
 
-    pub(super) fn into_subtask_wakeups(self) -> SubtaskWakeups {
+    pub(super) fn into_shared_wakeups(self) -> SubtaskWakeups {
         SubtaskWakeups(Arc::new(self))
     }
 }
@@ -208,7 +208,7 @@ impl SubtaskWakeups {
     pub fn new(wait: Wakeups, blocked: Vec<WaitReason>) -> SubtaskWakeups {
         let mut held = WakeupSet { wake_at: wait.alarm, wait_reasons: blocked, ..WakeupSet::default() };
         wait.looks().for_each(|(poll, sight)| held.wake_on_change(poll, sight));
-        held.into_subtask_wakeups()
+        held.into_shared_wakeups()
     }
 
     /// Quick check whether cluster `changes` can wake this subtask (such as a drain). May return false positives.
@@ -267,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn a_subtask_is_woken_only_by_changes_that_it_watches() {
+    fn cached_wakeups_fire_only_for_the_cluster_changes_that_they_watch() {
         let poll = |phase| Poll { phase: at_secs(phase), period: Span::secs(10) };
         let polls = vec![
             (poll(3), WatchedState::End(PodId(7))),

@@ -10,7 +10,7 @@ use crate::harness::{CommandOutput, collapse_whitespace, output_of, rollproof};
 /// A command that is still running after this many polls (two minutes) counts as hung. Most input is rejected in
 /// milliseconds, but reading more workloads than the limit takes seconds on a busy machine.
 const MAX_POLLS_FOR_EXIT: u32 = 24_000;
-const POLL_INTERVAL: Duration = Duration::from_millis(5);
+const PROCESS_EXIT_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 struct ScenarioDir(TestDir);
 
@@ -54,7 +54,7 @@ fn output_with_timeout(mut command: Command) -> CommandOutput {
     // Poll until the command exits. Its output is short, so it cannot block on a full pipe meanwhile.
     while child.try_wait().expect("it can be waited for").is_none() && polls < MAX_POLLS_FOR_EXIT {
         polls += 1;
-        std::thread::sleep(POLL_INTERVAL);
+        std::thread::sleep(PROCESS_EXIT_POLL_INTERVAL);
     }
     if child.try_wait().expect("it can be waited for").is_none() {
         child.kill().expect("it can be stopped");

@@ -28,7 +28,7 @@ fn regression_exits_1_and_shows_the_baseline_value() {
 }
 
 #[test]
-fn refuted_baseline_passes_until_the_result_gets_worse() {
+fn a_failing_proof_passes_against_its_baseline_until_the_result_gets_worse() {
     let home = TestDir::new();
     run_short_proof(&home, &[&REMOVE_PRESTOP[..], &["--update-baseline"]].concat()).assert_code(0);
     run_short_proof(&home, &REMOVE_PRESTOP).assert_code(0);

@@ -348,7 +348,7 @@ fn fidelity_output_is_identical_across_runs_and_thread_counts() {
 }
 
 #[test]
-fn the_version_names_the_release_and_the_model() {
+fn version_flag_prints_the_release_and_the_simulation_model_version() {
     let output = run_rollproof(&["--version"]);
     let expected = format!("rollproof {} (model {})\n", env!("CARGO_PKG_VERSION"), rollproof::sim::MODEL_VERSION);
     assert_eq!(output.stdout, expected);

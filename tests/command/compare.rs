@@ -41,7 +41,11 @@ fn base_scenario(extra_toml: &str) -> Scenario {
     parse("shop.toml", &format!("{BASE_SCENARIO_TOML}{extra_toml}"), &[])
 }
 
-fn expand_grid(base: &Scenario, strategies: &[&str], vary: &[&str]) -> Result<(Grid, Vec<Scenario>), ScenarioError> {
+fn expand_comparison_variants(
+    base: &Scenario,
+    strategies: &[&str],
+    vary: &[&str],
+) -> Result<(Grid, Vec<Scenario>), ScenarioError> {
     let mut request = GridRequest::default();
     request.strategies = strategies.iter().map(|&name| name.to_owned()).collect();
     request.vary = vary.iter().map(|&values| values.to_owned()).collect();
@@ -49,10 +53,10 @@ fn expand_grid(base: &Scenario, strategies: &[&str], vary: &[&str]) -> Result<(G
 }
 
 fn run_comparison(extra_toml: &str, strategies: &[&str], vary: &[&str], seeds: u64) -> Comparison {
-    run_comparison_with_risk(extra_toml, strategies, vary, seeds, None)
+    run_comparison_with_fault_analysis(extra_toml, strategies, vary, seeds, None)
 }
 
-fn run_comparison_with_risk(
+fn run_comparison_with_fault_analysis(
     extra_toml: &str,
     strategies: &[&str],
     vary: &[&str],
@@ -60,7 +64,8 @@ fn run_comparison_with_risk(
     risk: Option<&RiskOptions>,
 ) -> Comparison {
     let base = base_scenario(extra_toml);
-    let (grid, plans) = expand_grid(&base, strategies, vary).unwrap_or_else(|refused| panic!("{refused}"));
+    let (grid, plans) =
+        expand_comparison_variants(&base, strategies, vary).unwrap_or_else(|refused| panic!("{refused}"));
     let variants: Vec<Variant> =
         grid.cells.iter().zip(plans).map(|(cell, plan)| Variant { name: cell.name.clone(), plan }).collect();
     compare_risks(&base, &variants, &grid, seeds, 0.95, risk, &mut exec_options(1)).expect("the comparison finishes")
@@ -71,20 +76,24 @@ fn variant_names(comparison: &Comparison) -> Vec<&str> {
 }
 
 /// Renders the comparison's text report with all whitespace collapsed to single spaces.
-fn one_line_report(comparison: &Comparison) -> String {
+fn report_with_collapsed_whitespace(comparison: &Comparison) -> String {
     collapse_whitespace(&compare_text::render(comparison, false))
 }
 
-fn grid_error(extra_toml: &str, strategies: &[&str], vary: &[&str]) -> String {
-    expand_grid(&base_scenario(extra_toml), strategies, vary).map(drop).expect_err("the grid is invalid").to_string()
+fn variant_expansion_error(extra_toml: &str, strategies: &[&str], vary: &[&str]) -> String {
+    expand_comparison_variants(&base_scenario(extra_toml), strategies, vary)
+        .map(drop)
+        .expect_err("the grid is invalid")
+        .to_string()
 }
 
 #[test]
-fn a_grid_is_every_combination_and_equals_handwritten_scenarios() {
+fn compared_variants_are_every_combination_of_options_and_equal_handwritten_scenarios() {
     let tables = "[[variant]]\nname = 'small'\n[[variant]]\nname = 'large'\nnode_pool.workers.count = 6\n\
                   app.'*'.pdb.min_available = 2\n";
     let (grid, plans) =
-        expand_grid(&base_scenario(tables), &["eks-managed", "eksctl"], &["app.*.pre_stop=0s,5s,9s"]).unwrap();
+        expand_comparison_variants(&base_scenario(tables), &["eks-managed", "eksctl"], &["app.*.pre_stop=0s,5s,9s"])
+            .unwrap();
     assert_eq!(plans.len(), 12);
     assert_eq!(grid.cells[10].name, "large, eksctl, app.*.pre_stop=5s");
     assert_eq!(grid.cells[10].label, "large, eksctl, pre_stop=5s");
@@ -99,36 +108,44 @@ fn variant_with_another_strategy_keeps_intermediate_minor_versions() {
     let text =
         format!("{BASE_SCENARIO_TOML}[[variant]]\nname = 'k'\nstrategy = {{ name = 'karpenter-drift', budget = 2 }}\n");
     let hops = ["cluster.version.from=1.32.1", "strategy.hops=each-minor"].map(str::to_owned);
-    let (_, plans) = expand_grid(&scenario::parse("shop.toml", &text, &hops, None).unwrap(), &[], &[]).unwrap();
+    let (_, plans) =
+        expand_comparison_variants(&scenario::parse("shop.toml", &text, &hops, None).unwrap(), &[], &[]).unwrap();
     assert_eq!((plans[0].strategy.name(), plans[0].strategy.goals.len()), ("karpenter-drift", 2));
 }
 
 #[test]
-fn invalid_grids_are_refused_with_all_of_their_problems() {
+fn invalid_comparison_options_are_refused_with_all_of_their_problems() {
     let values = (1..=17).map(|value| value.to_string()).collect::<Vec<_>>().join(",");
     let too_large = [format!("app.web.replicas={values}"), format!("node_pool.workers.count={values}")];
     assert!(
-        grid_error("", &[], &[&too_large[0], &too_large[1]]).contains("17 x 17 variants, but a comparison is limited")
+        variant_expansion_error("", &[], &[&too_large[0], &too_large[1]])
+            .contains("17 x 17 variants, but a comparison is limited")
     );
-    assert!(grid_error("", &[], &["app.web.cpu=1,2", "app.web.cpu=3"]).contains("`app.web.cpu` is varied twice"));
-    assert!(grid_error("", &["eksctl", "kops"], &["strategy.budget=1,2"]).contains("none of the compared strategies"));
+    assert!(
+        variant_expansion_error("", &[], &["app.web.cpu=1,2", "app.web.cpu=3"])
+            .contains("`app.web.cpu` is varied twice")
+    );
+    assert!(
+        variant_expansion_error("", &["eksctl", "kops"], &["strategy.budget=1,2"])
+            .contains("none of the compared strategies")
+    );
     let tables = "[[variant]]\nname = 'a'\nstrategy = { name = 'eksctl', budget = 1 }\n\
                   [[variant]]\nname = 'b'\napp.web.replicsa = 2\n";
-    let both = grid_error(tables, &[], &[]);
+    let both = variant_expansion_error(tables, &[], &[]);
     assert_contains(&both, "shop.toml:17:31");
     assert_contains(&both, "variant `a`: strategy `eksctl` has no setting");
     assert!(both.contains("variant `b`: unknown key `replicsa`"), "{both}");
-    assert!(grid_error(tables, &["kops", "kubeadm"], &[]).contains("variant `a` selects a strategy"));
+    assert!(variant_expansion_error(tables, &["kops", "kubeadm"], &[]).contains("variant `a` selects a strategy"));
     let twice = format!("{BASE_SCENARIO_TOML}[[variant]]\nname = 'a'\n[[variant]]\nname = 'a'\nstrategy = 'kosp'\n");
     let twice = scenario::parse("shop.toml", &twice, &[], None).map(drop).unwrap_err().to_string();
     assert!(twice.contains("duplicate variant name `a`") && twice.contains("did you mean `kops`?"), "{twice}");
 }
 
 #[test]
-fn cloud_neutral_strategies_use_the_infrastructure_of_those_compared_with_them() {
+fn cloud_neutral_strategies_use_the_same_cloud_as_the_other_compared_strategies() {
     for own in ["eks-managed", "gke-surge"] {
         let strategies = [own, "karpenter-drift", "blue-green-manual"];
-        let (_, plans) = expand_grid(&base_scenario(""), &strategies, &[]).unwrap();
+        let (_, plans) = expand_comparison_variants(&base_scenario(""), &strategies, &[]).unwrap();
         for plan in &plans {
             assert_eq!(plan.spec.pools, plans[0].spec.pools, "{own}");
             assert!(plan.spec.control_plane.managed);
@@ -164,9 +181,9 @@ fn a_variant_that_finishes_before_its_fault_does_not_win() {
     );
     assert_eq!((&found.winner, found.no_winner), (&None, Some(NoWinner::FaultMissed)));
     assert!(
-        one_line_report(&found).contains("A fault did not fire during the upgrade in start=1m"),
+        report_with_collapsed_whitespace(&found).contains("A fault did not fire during the upgrade in start=1m"),
         "{}",
-        one_line_report(&found)
+        report_with_collapsed_whitespace(&found)
     );
 }
 
@@ -199,9 +216,14 @@ fn a_later_ranking_criterion_decides_if_an_earlier_one_is_not_significant() {
     assert!(
         comparison.rows[2].refuted == SEED_COUNT && comparison.pairs[1].p > 0.05,
         "{}",
-        one_line_report(&comparison)
+        report_with_collapsed_whitespace(&comparison)
     );
-    assert_eq!(comparison.winner.as_deref(), Some("app.web.pre_stop=10s"), "{}", one_line_report(&comparison));
+    assert_eq!(
+        comparison.winner.as_deref(),
+        Some("app.web.pre_stop=10s"),
+        "{}",
+        report_with_collapsed_whitespace(&comparison)
+    );
 }
 
 #[test]
@@ -216,7 +238,7 @@ fn maintenance_windows_and_cost_follow_from_the_objective_and_the_node_price() {
 
 /// Generates the TOML settings of one `[[variant]]` table for `rollproof compare`. Some variants lose requests, and
 /// some are blocked by their PodDisruptionBudget.
-fn any_variant() -> impl Strategy<Value = String> {
+fn any_comparison_variant_toml() -> impl Strategy<Value = String> {
     let strategies = vec!["eks-managed", "eksctl", "karpenter-drift", "gke-surge", "blue-green-manual", "kubeadm"];
     let parts = (prop::sample::select(strategies), prop::sample::select(vec!["0s", "10s", "10s"]), 0..3, 3..5);
     parts.prop_map(|(strategy, pre_stop, unavailable, nodes)| {
@@ -232,7 +254,7 @@ fn compare_variants<'v>(variants: impl Iterator<Item = (usize, &'v String)>, see
     run_comparison(&format!("[objective]\ncompletion = 'may-stop-safely'\n{tables}"), &[], &[], seeds)
 }
 
-fn for_all<S: Strategy>(cases: u32, values: S, test: impl Fn(S::Value)) {
+fn run_property_test<S: Strategy>(cases: u32, values: S, test: impl Fn(S::Value)) {
     let config = Config { cases, failure_persistence: None, max_shrink_iters: 16, ..Config::default() };
     let mut runner = TestRunner::new_with_rng(config, TestRng::deterministic_rng(RngAlgorithm::ChaCha));
     let result = runner.run(&values, |value| {
@@ -244,7 +266,7 @@ fn for_all<S: Strategy>(cases: u32, values: S, test: impl Fn(S::Value)) {
 
 #[test]
 fn a_variant_compared_with_itself_is_a_tie() {
-    for_all(8, any_variant(), |keys| {
+    run_property_test(8, any_comparison_variant_toml(), |keys| {
         let found = compare_variants([&keys, &keys].into_iter().enumerate(), SEED_COUNT);
         let [tie] = &found.ties[..] else { panic!("{:?}", found.ties) };
         assert!(found.winner.is_none() && tie.ranked_by.is_none() && tie.differs.is_empty(), "{tie:?}");
@@ -253,9 +275,9 @@ fn a_variant_compared_with_itself_is_a_tie() {
 }
 
 #[test]
-fn reordering_variants_changes_no_figure() {
-    let orders = (prop::collection::vec(any_variant(), 3), Just(vec![0, 1, 2]).prop_shuffle());
-    for_all(8, orders, |(variants, order)| {
+fn reordering_the_compared_scenarios_changes_no_result() {
+    let orders = (prop::collection::vec(any_comparison_variant_toml(), 3), Just(vec![0, 1, 2]).prop_shuffle());
+    run_property_test(8, orders, |(variants, order)| {
         let figures = |found: Comparison| {
             let mut result: Value = serde_json::from_str(&json::render(&found)).expect("it is JSON");
             // Ignore the JSON fields that repeat the input, because they list the compared scenarios in input order.
@@ -270,12 +292,12 @@ fn reordering_variants_changes_no_figure() {
 #[test]
 fn an_unfinished_upgrade_never_outranks_a_finished_one_that_meets_the_objectives() {
     let mixed = std::cell::Cell::new(0);
-    for_all(12, prop::collection::vec(any_variant(), 4), |variants| {
+    run_property_test(12, prop::collection::vec(any_comparison_variant_toml(), 4), |variants| {
         let found = compare_variants(variants.iter().enumerate(), 2);
         let last_finished = found.rows.iter().rposition(|row| row.completed == 2 && row.holds == 2);
         if let (Some(finished), Some(unfinished)) = (last_finished, found.rows.iter().position(|row| row.completed < 2))
         {
-            assert!(finished < unfinished, "{}", one_line_report(&found));
+            assert!(finished < unfinished, "{}", report_with_collapsed_whitespace(&found));
             mixed.set(mixed.get() + 1);
         }
     });
@@ -284,7 +306,7 @@ fn an_unfinished_upgrade_never_outranks_a_finished_one_that_meets_the_objectives
 
 #[test]
 fn each_compared_variant_matches_separate_runs_of_its_scenario() {
-    for_all(8, prop::collection::vec(any_variant(), 2), |variants| {
+    run_property_test(8, prop::collection::vec(any_comparison_variant_toml(), 2), |variants| {
         for row in compare_variants(variants.iter().enumerate(), 3).rows {
             let scenario = parse("row.toml", &row.document, &[]);
             let runs = [1, 2, 3].map(|seed| scenario.run(seed).expect("it runs"));
@@ -314,7 +336,9 @@ fn variant_names_are_escaped_in_every_report() {
     assert!(!html.contains("<script") && html.matches("</svg>").count() == 2, "the cost chart and the heat map");
     assert!(!markdown.contains("<script") && markdown.contains("&lt;script&gt;\\|\\*a\\*"), "{markdown}");
     assert!(csv.lines().count() == 5 && csv.contains("'=<script>"), "{csv}");
-    assert!([html, markdown, csv, one_line_report(&found)].iter().all(|text| !text.contains('\u{1b}')));
+    assert!(
+        [html, markdown, csv, report_with_collapsed_whitespace(&found)].iter().all(|text| !text.contains('\u{1b}'))
+    );
 }
 
 fn run_and_find_result_dir(working_dir: &TestDir, command_line: &str, output_dir: &str) -> PathBuf {
@@ -323,7 +347,7 @@ fn run_and_find_result_dir(working_dir: &TestDir, command_line: &str, output_dir
 }
 
 #[test]
-fn shards_and_threads_give_the_same_reports() {
+fn comparison_reports_do_not_depend_on_the_number_of_processes_or_threads() {
     let home = &TestDir::with_files(&[("shop.toml", BASE_SCENARIO_TOML)]);
     // `--set strategy.budget` must be accepted although only one compared strategy, `karpenter-drift`, has that key.
     let command_line = "compare shop.toml --set strategy.budget=50% --strategies eks-managed,karpenter-drift \
@@ -344,7 +368,7 @@ fn shards_and_threads_give_the_same_reports() {
 }
 
 #[test]
-fn with_one_fault_a_slower_variant_without_flaws_wins() {
+fn comparison_with_one_fault_prefers_a_slower_scenario_that_survives_the_fault() {
     let mut risk = RiskOptions::default();
     (risk.proof.kinds, risk.proof.bound) = (ask::kinds(&["etcd-member-stop".to_owned()]).unwrap(), 0.1);
     risk.proof.laws = Some(vec!["etcd-quorum"]);
@@ -352,19 +376,19 @@ fn with_one_fault_a_slower_variant_without_flaws_wins() {
     let winner = |found: &Comparison| found.winner.clone().unwrap_or_default();
     assert_eq!(winner(&run_comparison("", &["kops"], &vary, SEED_COUNT)), "kops, cluster.control_plane.replicas=3");
 
-    let found = run_comparison_with_risk("", &["kops"], &vary, SEED_COUNT, Some(&risk));
+    let found = run_comparison_with_fault_analysis("", &["kops"], &vary, SEED_COUNT, Some(&risk));
     assert_eq!(winner(&found), "kops, cluster.control_plane.replicas=5");
     assert_eq!(found.lead.unwrap().figure, ComparedMetric::FlawChance);
     assert!(
-        one_line_report(&found).contains("flaw: etcd loses quorum after a control-plane fault"),
+        report_with_collapsed_whitespace(&found).contains("flaw: etcd loses quorum after a control-plane fault"),
         "{}",
-        one_line_report(&found)
+        report_with_collapsed_whitespace(&found)
     );
 
     // The scenario has no webhook, so this fault cannot be injected, and no failure under faults is measured.
     risk.proof.kinds = ask::kinds(&["webhook-backend-down".to_owned()]).unwrap();
     assert_eq!(
-        run_comparison_with_risk("", &["kops"], &vary, SEED_COUNT, Some(&risk)).no_winner,
+        run_comparison_with_fault_analysis("", &["kops"], &vary, SEED_COUNT, Some(&risk)).no_winner,
         Some(NoWinner::RiskNotMeasured)
     );
 }

@@ -54,7 +54,7 @@ fn disagreement_with_recording(case: &RecordedUpgrade) -> Option<String> {
     (!agrees).then(|| format!("{}: {} (blocker: {})", case.dump.display(), upgrade["result"], upgrade["blocker"]))
 }
 
-fn assert_agreement(outcome: RecordedOutcome) {
+fn assert_simulation_matches_recordings(outcome: RecordedOutcome) {
     let truth = fs::read_to_string(recording_dir().join("truth.jsonl")).expect("the recording exists");
     let cases: Vec<RecordedUpgrade> = truth
         .lines()
@@ -69,10 +69,10 @@ fn assert_agreement(outcome: RecordedOutcome) {
 
 #[test]
 fn upgrades_that_kubernetes_blocked_are_blocked() {
-    assert_agreement(RecordedOutcome::Blocked);
+    assert_simulation_matches_recordings(RecordedOutcome::Blocked);
 }
 
 #[test]
 fn upgrades_that_kubernetes_completed_are_completed() {
-    assert_agreement(RecordedOutcome::Completed);
+    assert_simulation_matches_recordings(RecordedOutcome::Completed);
 }

@@ -225,7 +225,7 @@ fn every_command_that_takes_manifests_reads_the_context_from_the_environment() {
 }
 
 #[test]
-fn print_command_adds_the_custom_resources_of_a_context() {
+fn printed_kubectl_command_includes_the_custom_resources_of_the_cluster() {
     let sandbox = FakeClusterDir::new();
     sandbox.define_custom_resource("nodepools.karpenter.sh", "NodePool");
     let command = sandbox.run("import --print-command --context prod").stdout;
@@ -299,7 +299,7 @@ fn a_forbidden_resource_kind_is_reported_if_it_could_change_the_verdict() {
 }
 
 #[test]
-fn a_broken_extension_is_reported_and_the_rest_of_the_cluster_is_read() {
+fn a_broken_extension_api_server_is_reported_and_the_rest_of_the_cluster_is_read() {
     let sandbox = FakeClusterDir::new();
     for (resource, kind) in [("databases.example.com", "Database"), ("records.example.com", "Record")] {
         sandbox.define_custom_resource(resource, kind);
@@ -318,7 +318,7 @@ fn a_broken_extension_is_reported_and_the_rest_of_the_cluster_is_read() {
 }
 
 #[test]
-fn render_runs_kustomize_or_kubectl_or_helm_without_enabling_anything() {
+fn render_option_runs_kustomize_kubectl_or_helm_without_extra_flags() {
     let sandbox = FakeClusterDir::new();
     sandbox.append_to_file("work/overlay/kustomization.yaml", "resources: [../base]\n");
     sandbox.append_to_file("work/-chart/Chart.yaml", "name: shop\n");

@@ -188,7 +188,7 @@ fn result_is_printed_even_if_it_cannot_be_saved() {
 
 /// The proof asks for a billion seeds, so it would run for days without `--time-budget`.
 #[test]
-fn time_budget_stops_a_proof_and_marks_its_baseline_unfinished() {
+fn time_budget_stops_a_proof_and_its_saved_baseline_file_is_marked_unfinished() {
     let home = TestDir::with_files(&[("plan.toml", SINGLE_REPLICA)]);
     let endless = "prove book-ch18 --seeds 1000000000 --bound 0.00000001 --time-budget 300ms";
     let words = format!("{endless} --baseline base.json --update-baseline");

@@ -69,7 +69,7 @@ fn find_client_group<'p>(plan: &'p Scenario, name: &str) -> Option<&'p ClientGro
 
 /// Returns the names of the objects for which the import assumed a value, as listed under the key `topic` of the
 /// scenario's `[assumed]` table.
-fn assumption_subjects(scenario: &Scenario, topic: &str) -> Vec<String> {
+fn objects_with_assumed_value(scenario: &Scenario, topic: &str) -> Vec<String> {
     let root: toml::Table = scenario::document(scenario).parse().expect("valid TOML");
     let entries = root["assumed"].get(topic).and_then(toml::Value::as_array).into_iter().flatten();
     let names = entries.flat_map(|entry| entry["of"].as_array().expect("an array"));
@@ -90,10 +90,10 @@ fn a_facts_file_entry_replaces_only_its_own_assumption() {
     let facts = "[workload.\"shop/web\"]\nrps = 250\nstart_up = \"40s\"\n\
                  [workload.\"shop/cart\"]\non_sigterm = \"drain\"\nconnections = \"keep-alive\"\nretries = 2\n";
     let scenario = imported_scenario(&shop_manifests(), facts);
-    assert_eq!(assumption_subjects(&scenario, "request-rate"), ["cart/web"]);
-    assert_eq!(assumption_subjects(&scenario, "start-up"), ["cart"]);
-    assert_eq!(assumption_subjects(&scenario, "sigterm"), ["web"]);
-    assert_eq!(assumption_subjects(&scenario, "keep-alive"), ["web/users"]);
+    assert_eq!(objects_with_assumed_value(&scenario, "request-rate"), ["cart/web"]);
+    assert_eq!(objects_with_assumed_value(&scenario, "start-up"), ["cart"]);
+    assert_eq!(objects_with_assumed_value(&scenario, "sigterm"), ["web"]);
+    assert_eq!(objects_with_assumed_value(&scenario, "keep-alive"), ["web/users"]);
     let (users, calls) =
         (find_client_group(&scenario, "web/users").unwrap(), find_client_group(&scenario, "cart/web").unwrap());
     assert_eq!((users.rate.as_f64(), users.connections), (250.0, Connections::New));
@@ -109,12 +109,12 @@ fn a_facts_file_entry_equal_to_the_assumed_value_removes_the_assumption() {
         "workload.\"shop/web\" = { rps = 10, connections = \"new\", on_sigterm = \"close-idle\" }",
     );
     for topic in ["request-rate", "keep-alive", "sigterm"] {
-        assert!(assumption_subjects(&scenario, topic).iter().all(|name| name.starts_with("cart")), "{topic}");
+        assert!(objects_with_assumed_value(&scenario, topic).iter().all(|name| name.starts_with("cart")), "{topic}");
     }
 }
 
 #[test]
-fn facts_add_change_and_remove_clients() {
+fn facts_file_can_add_change_and_remove_simulated_clients() {
     let facts = "[workload.\"shop/cart\"]\nrps = 5\ntimeout = \"1s\"\ncallers.\"shop/web\".rps = 0\n\
                  [workload.\"shop/web\"]\nrps = 0\nretries = 1\ncallers.\"shop/cart\" = { rps = 0.5, retries = 3 }\n";
     let scenario = imported_scenario(&shop_manifests(), facts);
@@ -260,7 +260,8 @@ fn adding_the_suggested_facts_file_entry_removes_the_assumption() {
     let mut facts = Vec::new();
     for assumption in result["assumptions"].as_array().unwrap() {
         let Some(fact) = assumption["fact"].as_str() else { continue };
-        let left = assumption_subjects(&imported_scenario(&shop_manifests(), fact), assumption["id"].as_str().unwrap());
+        let left =
+            objects_with_assumed_value(&imported_scenario(&shop_manifests(), fact), assumption["id"].as_str().unwrap());
         assert!(left.iter().all(|name| name.starts_with("web")), "{fact}: {left:?}");
         facts.push(fact);
     }
@@ -269,7 +270,7 @@ fn adding_the_suggested_facts_file_entry_removes_the_assumption() {
 }
 
 #[test]
-fn an_accepted_finding_does_not_refute_the_upgrade() {
+fn an_accepted_finding_does_not_fail_the_upgrade() {
     let manifests = workload_manifests("Deployment", "web", "").replace("replicas: 2", "replicas: 1");
     let slow = "workload.\"shop/web\".start_up = \"40s\"\n";
     manifest_dir(&manifests, slow).run("run k8s --no-out").assert_code(1);

@@ -9,7 +9,7 @@ use rollproof::sim::outcome::Share;
 use crate::common::{TestDir, load, repository_root};
 use crate::harness::{first_subdirectory, output_of, rollproof};
 
-const SAMPLE_REPORT_ORIGIN: ResultOrigin<'_> =
+const SAMPLE_SCENARIO_PATH_AND_COMMAND: ResultOrigin<'_> =
     ResultOrigin { path: "plans/no pre stop.toml", command: "rollproof run 'no pre stop.toml' --seed 2" };
 
 /// Renders a run in every output format, as (format name, text).
@@ -18,7 +18,7 @@ fn render_all_formats(scenario: &Scenario, seed: u64) -> Vec<(&'static str, Stri
     let finished = rollproof::prove::review::run(scenario, seed, watch).expect("the scenario runs");
     let found = RenderedResult::Run(&finished.outcome, finished.trace.as_ref());
     let one = |format: &&formats::Format| {
-        (format.name, (format.render)(found, SAMPLE_REPORT_ORIGIN).expect("all runs have it"))
+        (format.name, (format.render)(found, SAMPLE_SCENARIO_PATH_AND_COMMAND).expect("all runs have it"))
     };
     formats::CATALOG.iter().map(one).collect()
 }
@@ -181,7 +181,7 @@ fn write_flag_creates_the_files_and_rejects_unsupported_formats() {
 }
 
 #[test]
-fn a_proofs_sarif_points_at_the_workload_for_findings_and_for_flaws() {
+fn sarif_results_of_a_proof_point_at_the_affected_workload() {
     let cases = [
         ("no-prestop", "--faults 0", "errors:web"),
         ("fault-tolerant", "--kinds pod-crash --set app.web.replicas=2 --set app.web.pre_stop=5s", "total-outage/web"),

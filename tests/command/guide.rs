@@ -131,7 +131,7 @@ impl ExampleDir {
 }
 
 /// The arguments of each `rollproof prove` in a block, up to the end of the line or the closing quote.
-fn prove_arguments<'a>(block: &CodeBlock<'a>) -> Vec<&'a str> {
+fn prove_command_arguments_in<'a>(block: &CodeBlock<'a>) -> Vec<&'a str> {
     block.lines.iter().filter_map(|line| line.split_once("rollproof prove ")?.1.split('\'').next()).collect()
 }
 
@@ -153,7 +153,7 @@ fn run_examples(text: &str) -> Result<(), String> {
                 {
                     workspace.0.write(name, &(block.lines.join("\n") + "\n"));
                 }
-                prove_arguments(&block)
+                prove_command_arguments_in(&block)
                     .into_iter()
                     .try_for_each(|arguments| workspace.run_ci_prove_command(arguments))?;
             }
@@ -191,7 +191,7 @@ fn a_wrong_example_in_the_manual_is_reported() {
 
 /// The manual's prose quotes commands without arguments, so most are only checked for syntax, with `--help`.
 #[test]
-fn commands_in_sentences_are_valid() {
+fn commands_quoted_in_the_manuals_prose_are_valid() {
     let workspace = ExampleDir::new();
     let mut failures = Vec::new();
     for (name, text) in readme_and_manual_pages() {
@@ -206,7 +206,7 @@ fn commands_in_sentences_are_valid() {
     assert_no_failures(&failures);
 }
 
-fn manual_files() -> Vec<PathBuf> {
+fn docs_markdown_files() -> Vec<PathBuf> {
     let entries = fs::read_dir(repository_root().join("docs")).expect("docs is readable");
     let paths = entries.map(|entry| entry.expect("the entry is readable").path());
     paths.filter(|path| path.extension().is_some_and(|extension| extension == "md")).collect()
@@ -236,7 +236,7 @@ fn relative_links_resolve() {
     let others =
         ["README.md", "CONTRIBUTING.md", "output/README.md", "tests/measured/README.md", "tests/released/README.md"];
     let mut failures = Vec::new();
-    for file in manual_files().into_iter().chain(others.map(|name| repository_root().join(name))) {
+    for file in docs_markdown_files().into_iter().chain(others.map(|name| repository_root().join(name))) {
         let text = fs::read_to_string(&file).expect("the page is readable");
         let prose = split_markdown(&text).1.join(" ");
         let links = prose.split("](").skip(1).filter_map(|rest| rest.split(')').next());
@@ -248,12 +248,12 @@ fn relative_links_resolve() {
 
 #[test]
 fn every_page_is_linked_from_the_readme_and_served_by_the_guide() {
-    for file in manual_files() {
+    for file in docs_markdown_files() {
         let name = format!("docs/{}", file.file_name().expect("a file name").to_string_lossy());
         assert!(README_TEXT.contains(&format!("]({name})")), "the README does not link to {name}");
         // `rollproof guide` has every page of the manual except the scenario reference, which is too wide for it.
         assert!(
-            name == reference::REFERENCE_PAGE_PATH || find(&name).is_some(),
+            name == reference::SCENARIO_REFERENCE_PATH || find(&name).is_some(),
             "src/guide/mod.rs does not list {name}"
         );
     }
@@ -286,7 +286,7 @@ fn the_readmes_first_screen_has_the_run_and_test_commands() {
 }
 
 #[test]
-fn pages_fit_a_terminal() {
+fn guide_pages_fit_the_terminal_width() {
     for page in PAGES {
         for line in split_markdown(page.text).1 {
             assert!(line.chars().count() <= 80, "{}: {line}", page.name);

@@ -33,7 +33,7 @@ spec: {maxUnavailable: 1, selector: {matchLabels: {app: web}}}
 "#;
 
 #[test]
-fn manifests_load_from_file_folder_or_stdin_and_missing_prestop_refutes() {
+fn manifests_load_from_file_folder_or_stdin_and_fail_without_a_prestop_hook() {
     let careless = SAFE_WEB_MANIFESTS.replace("        lifecycle: {preStop: {exec: {command: [sleep, \"10\"]}}}\n", "");
     let files = TestDir::with_files(&[("good/web.yaml", SAFE_WEB_MANIFESTS), ("bad/web.yaml", &careless)]);
     let prove = |what: &str, stdin: &str| {

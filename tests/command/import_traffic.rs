@@ -59,7 +59,7 @@ fn an_unidentified_load_balancer_hides_neither_a_missing_hook_nor_a_missing_prob
 }
 
 #[test]
-fn a_backend_whose_callers_are_unknown_refutes_the_upgrade() {
+fn a_backend_whose_callers_are_unknown_still_fails_the_upgrade() {
     let front = workload_yaml("web", 3, "LoadBalancer", &format!("{READINESS_PROBE_YAML}{PRESTOP_HOOK_YAML}"));
     assert_exit_code(&(front + &workload_yaml("stock", 1, "ClusterIP", READINESS_PROBE_YAML)), "kubeadm", 1);
 }

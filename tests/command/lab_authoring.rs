@@ -36,14 +36,14 @@ fn write_lab(home: &TestDir, folder: &Path) {
 }
 
 /// Creates a temporary directory with a teacher's exercise for `rollproof lab` in `course/quorum`.
-fn temp_dir_with_lab() -> TestDir {
+fn temp_dir_with_custom_exercise() -> TestDir {
     let home = TestDir::new();
     write_lab(&home, Path::new("course/quorum"));
     home
 }
 
 #[track_caller]
-fn assert_run(home: &TestDir, command: &str, code: i32, messages: &[&str]) {
+fn assert_exit_code_and_output(home: &TestDir, command: &str, code: i32, messages: &[&str]) {
     let mut output = home.run(command).assert_code(code);
     for message in messages {
         output = output.assert_says(message);
@@ -52,14 +52,19 @@ fn assert_run(home: &TestDir, command: &str, code: i32, messages: &[&str]) {
 
 #[test]
 fn a_teachers_lab_is_started_solved_and_graded() {
-    let home = &temp_dir_with_lab();
-    assert_run(home, "lab start course/quorum class/ada/q class/ben/q", 0, &["Started 2 labs"]);
-    assert_run(home, "lab hint class/ada/q", 0, &["Use three. In plan.toml, replace: replicas = 1 with: replicas = 3"]);
+    let home = &temp_dir_with_custom_exercise();
+    assert_exit_code_and_output(home, "lab start course/quorum class/ada/q class/ben/q", 0, &["Started 2 labs"]);
+    assert_exit_code_and_output(
+        home,
+        "lab hint class/ada/q",
+        0,
+        &["Use three. In plan.toml, replace: replicas = 1 with: replicas = 3"],
+    );
     replace_in_file(&home.join("class/ada/q/plan.toml"), "replicas = 1", "replicas = 3");
     replace_in_file(&home.join("class/ben/q/plan.toml"), "replicas = 1", "replicas = 7");
-    assert_run(home, "lab check class/ada/q", 0, &["lab quorum passes", "are a majority"]);
-    assert_run(home, "lab check class/ben/q", 1, &["`cluster.control_plane.replicas` is 7"]);
-    assert_run(
+    assert_exit_code_and_output(home, "lab check class/ada/q", 0, &["lab quorum passes", "are a majority"]);
+    assert_exit_code_and_output(home, "lab check class/ben/q", 1, &["`cluster.control_plane.replicas` is 7"]);
+    assert_exit_code_and_output(
         home,
         "lab status class --lab course --csv",
         0,
@@ -69,9 +74,9 @@ fn a_teachers_lab_is_started_solved_and_graded() {
 
 #[test]
 fn a_student_cannot_unlock_keys_by_editing_any_file_in_their_directory() {
-    let home = &temp_dir_with_lab();
+    let home = &temp_dir_with_custom_exercise();
     let own = home.join("class/eve/q");
-    assert_run(home, "lab start course/quorum class/eve/q", 0, &["Keep quorum."]);
+    assert_exit_code_and_output(home, "lab start course/quorum class/eve/q", 0, &["Keep quorum."]);
     replace_in_file(&own.join("plan.toml"), "strategy.name", "objective.quorum_breaks = 9\nstrategy.name");
     for forged in [own.clone(), own.join("forged")] {
         let scenario = home.read(own.join("plan.toml"));
@@ -79,32 +84,42 @@ fn a_student_cannot_unlock_keys_by_editing_any_file_in_their_directory() {
         replace_in_file(&forged.join("lab.toml"), "['cluster.control_plane.replicas']", "true");
         assert_eq!(fs::read_to_string(own.join("plan.toml")).ok(), Some(scenario));
         home.write(own.join("lab.id"), format!("lab = 'quorum'\nfolder = '{}'", forged.display()));
-        assert_run(home, "lab check class/eve/q", 2, &["lies inside the directory"]);
-        assert_run(home, "lab check class/eve/q --lab course/quorum", 1, &["objective.quorum_breaks"]);
-        assert_run(home, "lab status class --lab course --csv", 0, &["eve,quorum,Keeping quorum,not yet"]);
-        assert_run(home, "lab status class --csv", 0, &["eve,quorum,,unreadable", "with --lab"]);
+        assert_exit_code_and_output(home, "lab check class/eve/q", 2, &["lies inside the directory"]);
+        assert_exit_code_and_output(home, "lab check class/eve/q --lab course/quorum", 1, &["objective.quorum_breaks"]);
+        assert_exit_code_and_output(
+            home,
+            "lab status class --lab course --csv",
+            0,
+            &["eve,quorum,Keeping quorum,not yet"],
+        );
+        assert_exit_code_and_output(home, "lab status class --csv", 0, &["eve,quorum,,unreadable", "with --lab"]);
     }
     fs::remove_file(own.join("lab.id")).expect("the file exists");
-    assert_run(home, "lab check class/eve/q --lab course/quorum", 1, &["objective.quorum_breaks"]);
+    assert_exit_code_and_output(home, "lab check class/eve/q --lab course/quorum", 1, &["objective.quorum_breaks"]);
 }
 
 #[test]
 fn all_errors_of_a_lab_folder_are_reported_with_their_locations() {
-    let home = &temp_dir_with_lab();
+    let home = &temp_dir_with_custom_exercise();
     let settings = home.join("course/quorum/lab.toml");
     replace_in_file(&settings, "explanation", "explanaton");
     replace_in_file(&settings, "editable.'plan.toml'", "editable.'plans.toml'");
     replace_in_file(&settings, "replace = 'replicas = 1'", "replace = 'replicas = 2'");
     fs::remove_file(home.join("course/quorum/task.md")).expect("the file exists");
     let errors = ["lab.toml:5:", "did you mean `explanation`", "lab.toml:6:", "lab.toml:8:", "`task.md` is missing"];
-    assert_run(home, "lab start course/quorum x", 2, &errors);
-    assert_run(home, "lab start course/quorum/start/plan.toml x", 2, &["rollproof guide writing-labs"]);
+    assert_exit_code_and_output(home, "lab start course/quorum x", 2, &errors);
+    assert_exit_code_and_output(
+        home,
+        "lab start course/quorum/start/plan.toml x",
+        2,
+        &["rollproof guide writing-labs"],
+    );
     assert!(!home.join("x").exists());
 }
 
 #[test]
 fn lab_answers_reports_each_defect_of_a_lab() {
-    let home = &temp_dir_with_lab();
+    let home = &temp_dir_with_custom_exercise();
     let settings = home.join("course/quorum/lab.toml");
     replace_in_file(&settings, "with = 'replicas = 3'", "with = 'replicas = 2'");
     replace_in_file(&settings, "key = 'cluster.control_plane.replicas'", "key = 'cluster.replicas'");
@@ -117,7 +132,7 @@ fn lab_answers_reports_each_defect_of_a_lab() {
         "it changes locked keys: cluster.version.to",
         "`next` is `missing`",
     ];
-    assert_run(home, "lab answers course", 1, &defects);
+    assert_exit_code_and_output(home, "lab answers course", 1, &defects);
 }
 
 #[test]
@@ -129,7 +144,7 @@ fn every_file_of_the_builtin_labs_is_embedded_and_each_lab_names_the_next() {
     assert_eq!(names, rollproof::lab::CATALOG.iter().map(|lab| lab.slug).collect::<Vec<_>>());
     assert_eq!(fs::read_dir(&source).map(Iterator::count).ok(), Some(names.len()));
     for (index, name) in names.iter().enumerate() {
-        assert_run(&home, &format!("lab export {} {name}", index + 1), 0, &["rollproof lab answers"]);
+        assert_exit_code_and_output(&home, &format!("lab export {} {name}", index + 1), 0, &["rollproof lab answers"]);
         for part in ["start", "solution"] {
             let count = |root: &Path| fs::read_dir(root.join(name).join(part)).map_or(0, Iterator::count);
             assert_eq!(count(home.path()), count(&source), "{name}/{part}");

@@ -18,7 +18,7 @@ impl StudentDir {
         student
     }
 
-    fn from_released_fixture(fixture: &str) -> StudentDir {
+    fn copy_from_earlier_release(fixture: &str) -> StudentDir {
         let student = StudentDir(TestDir::new());
         copy_files(&repository_root().join("tests/released").join(fixture), &student.file(""));
         student
@@ -34,14 +34,14 @@ impl StudentDir {
         self.0.join("lab").join(name)
     }
 
-    fn edit(self, file: &str, from: &str, to: &str) -> StudentDir {
+    fn with_text_replaced(self, file: &str, from: &str, to: &str) -> StudentDir {
         replace_in_file(&self.file(file), from, to);
         self
     }
 
     /// Checks the lab, and asserts the exit code and a part of the output, regardless of line breaks.
     #[track_caller]
-    fn assert_check(&self, code: i32, message: &str) {
+    fn assert_lab_check_result(&self, code: i32, message: &str) {
         self.0.run("lab check lab").assert_code(code).assert_says(message);
     }
 }
@@ -54,118 +54,142 @@ fn copy_files(from: &Path, to: &Path) {
 }
 
 #[test]
-fn extreme_values_fail_a_labs_limits_in_both_lab_editions() {
+fn extreme_setting_values_fail_a_lab_in_both_its_old_and_current_version() {
     let sleep = "the preStop sleep is 1h, but this lab allows at most 1m";
     StudentDir::start_lab("11")
-        .edit("web.yaml", "\"20\"", "\"3600\"")
-        .edit("web.yaml", ": 20", ": 7200")
-        .assert_check(1, sleep);
-    StudentDir::start_lab("11").edit("web.yaml", ": 20", ": 7200").assert_check(1, "grace period is 2h");
-    let old =
-        StudentDir::from_released_fixture("labs-0.1/lab-11").edit("plan.toml", "grace = \"20s\"", "grace = \"2h\"");
-    old.edit("plan.toml", "pre_stop = \"20s\"", "pre_stop = \"1h\"").assert_check(1, sleep);
+        .with_text_replaced("web.yaml", "\"20\"", "\"3600\"")
+        .with_text_replaced("web.yaml", ": 20", ": 7200")
+        .assert_lab_check_result(1, sleep);
+    StudentDir::start_lab("11")
+        .with_text_replaced("web.yaml", ": 20", ": 7200")
+        .assert_lab_check_result(1, "grace period is 2h");
+    let old = StudentDir::copy_from_earlier_release("labs-0.1/lab-11").with_text_replaced(
+        "plan.toml",
+        "grace = \"20s\"",
+        "grace = \"2h\"",
+    );
+    old.with_text_replaced("plan.toml", "pre_stop = \"20s\"", "pre_stop = \"1h\"").assert_lab_check_result(1, sleep);
 
     let threshold = "failure threshold is 1000";
     StudentDir::with_solution("12", "probes")
-        .edit("web.yaml", "periodSeconds: 2", "failureThreshold: 1000")
-        .assert_check(1, threshold);
+        .with_text_replaced("web.yaml", "periodSeconds: 2", "failureThreshold: 1000")
+        .assert_lab_check_result(1, threshold);
     let probe = "readiness = { failure_threshold = 1000 }\nspread =";
-    StudentDir::from_released_fixture("labs-0.2/lab-12")
-        .edit("plan.toml", "spread =", probe)
-        .assert_check(1, threshold);
+    StudentDir::copy_from_earlier_release("labs-0.2/lab-12")
+        .with_text_replaced("plan.toml", "spread =", probe)
+        .assert_lab_check_result(1, threshold);
 
     let workers = "the number of workers is 100";
     let sizes = "minSize: 100\n  maxSize: 100";
-    StudentDir::start_lab("14").edit("cluster.yaml", "minSize: 2\n  maxSize: 2", sizes).assert_check(1, workers);
-    StudentDir::from_released_fixture("labs-0.2/lab-14")
-        .edit("plan.toml", "count = 2", "count = 100")
-        .assert_check(1, workers);
+    StudentDir::start_lab("14")
+        .with_text_replaced("cluster.yaml", "minSize: 2\n  maxSize: 2", sizes)
+        .assert_lab_check_result(1, workers);
+    StudentDir::copy_from_earlier_release("labs-0.2/lab-14")
+        .with_text_replaced("plan.toml", "count = 2", "count = 100")
+        .assert_lab_check_result(1, workers);
 }
 
 #[test]
-fn a_snapshot_must_precede_the_upgrade_and_be_restored() {
+fn an_etcd_snapshot_must_be_taken_before_the_upgrade_and_be_restored() {
     let late = "before the first control-plane node was upgraded";
     let save = "ssh master-3 sudo etcdctl snapshot save backup.db\n";
     let roll = "kops rolling-update cluster --yes || true";
     let after_first = format!("kops rolling-update cluster --instance-group master-1 --yes\n{save}{roll}");
     let solved = || StudentDir::with_solution("2", "etcd-backup");
-    solved().edit("runbook.sh", save, "").edit("runbook.sh", roll, &after_first).assert_check(1, late);
     solved()
-        .edit("runbook.sh", "ssh master-3 sudo etcdctl snapshot restore backup.db\n", "")
-        .assert_check(1, "runbook.sh:");
+        .with_text_replaced("runbook.sh", save, "")
+        .with_text_replaced("runbook.sh", roll, &after_first)
+        .assert_lab_check_result(1, late);
+    solved()
+        .with_text_replaced("runbook.sh", "ssh master-3 sudo etcdctl snapshot restore backup.db\n", "")
+        .assert_lab_check_result(1, "runbook.sh:");
     let gate = "\"etcd\"], every = \"10s\" },";
-    StudentDir::from_released_fixture("labs-0.1/lab-2")
-        .edit("plan.toml", gate, &format!("{gate} \"etcd-snapshot\","))
-        .assert_check(1, late);
+    StudentDir::copy_from_earlier_release("labs-0.1/lab-2")
+        .with_text_replaced("plan.toml", gate, &format!("{gate} \"etcd-snapshot\","))
+        .assert_lab_check_result(1, late);
 }
 
 #[test]
 fn runbook_edits_that_evade_the_task_do_not_pass_a_lab() {
     let drain = || StudentDir::with_solution("3", "drain");
     drain()
-        .edit("runbook.sh", "  kubectl drain $node --ignore-daemonsets\n", "")
-        .assert_check(1, "at risk of dropping");
-    drain().edit("runbook.sh", " workers-3", "").assert_check(1, "must each be rebooted");
-    drain().edit("runbook.sh", "sleep 60", "sleep 1h").assert_check(1, "2h");
-    drain().edit("runbook.sh", "sleep 60", "rm -rf /tmp/none").assert_check(2, "runbook.sh:5");
+        .with_text_replaced("runbook.sh", "  kubectl drain $node --ignore-daemonsets\n", "")
+        .assert_lab_check_result(1, "at risk of dropping");
+    drain().with_text_replaced("runbook.sh", " workers-3", "").assert_lab_check_result(1, "must each be rebooted");
+    drain().with_text_replaced("runbook.sh", "sleep 60", "sleep 1h").assert_lab_check_result(1, "2h");
+    drain().with_text_replaced("runbook.sh", "sleep 60", "rm -rf /tmp/none").assert_lab_check_result(2, "runbook.sh:5");
     StudentDir::with_solution("7", "activity")
-        .edit("web.yaml", "replicas: 2", "replicas: 1")
-        .assert_check(1, "at risk of dropping");
+        .with_text_replaced("web.yaml", "replicas: 2", "replicas: 1")
+        .assert_lab_check_result(1, "at risk of dropping");
 }
 
 #[test]
 fn manifest_edits_that_evade_the_task_do_not_pass_a_lab() {
     let budget = || StudentDir::start_lab("13");
-    budget().edit("web.yaml", "replicas: 2", "replicas: 0").assert_check(1, "still fails");
-    budget().edit("web.yaml", "minAvailable: 2", "minAvailable: 0").assert_check(1, "still fails");
-    budget().edit("web.yaml", "kind: Service\n", "kind: ConfigMap\n").assert_check(1, "web.yaml: Service.web.kind");
-    budget().edit("cluster.yaml", "1.32.9", "1.31.0").assert_check(1, "Cluster.workshop.spec.kubernetesVersion");
+    budget().with_text_replaced("web.yaml", "replicas: 2", "replicas: 0").assert_lab_check_result(1, "still fails");
+    budget()
+        .with_text_replaced("web.yaml", "minAvailable: 2", "minAvailable: 0")
+        .assert_lab_check_result(1, "still fails");
+    budget()
+        .with_text_replaced("web.yaml", "kind: Service\n", "kind: ConfigMap\n")
+        .assert_lab_check_result(1, "web.yaml: Service.web.kind");
+    budget()
+        .with_text_replaced("cluster.yaml", "1.32.9", "1.31.0")
+        .assert_lab_check_result(1, "Cluster.workshop.spec.kubernetesVersion");
     StudentDir::with_solution("12", "probes")
-        .edit("web.yaml", " port: 8080", " port: 9090")
-        .assert_check(1, "on port 8080");
+        .with_text_replaced("web.yaml", " port: 8080", " port: 9090")
+        .assert_lab_check_result(1, "on port 8080");
 }
 
 #[test]
 fn reasonable_solutions_and_synonyms_pass() {
     StudentDir::with_solution("7", "activity")
-        .edit("web.yaml", "replicas: 2", "replicas: 4")
-        .assert_check(0, "Next is lab 8");
+        .with_text_replaced("web.yaml", "replicas: 2", "replicas: 4")
+        .assert_lab_check_result(0, "Next is lab 8");
     StudentDir::start_lab("13")
-        .edit("web.yaml", "replicas: 2", "replicas: 4")
-        .assert_check(0, "rollproof lab start 14 lab-14");
+        .with_text_replaced("web.yaml", "replicas: 2", "replicas: 4")
+        .assert_lab_check_result(0, "rollproof lab start 14 lab-14");
     let timeline = StudentDir::start_lab("5");
     let answers = "first = 'Master 1'\nvoters = 'two'\nspare = 'none'\nafter = 'the worker nodes'";
     fs::write(timeline.file("answers.toml"), answers).expect("the file is written");
-    timeline.assert_check(0, "failure tolerance is 0");
-    for student in [StudentDir::start_lab("17"), StudentDir::from_released_fixture("labs-0.1/lab-17")] {
+    timeline.assert_lab_check_result(0, "failure tolerance is 0");
+    for student in [StudentDir::start_lab("17"), StudentDir::copy_from_earlier_release("labs-0.1/lab-17")] {
         for (setting, code) in [("preStop", 0), ("app.web.pre_stop", 0), ("grace", 1)] {
             let answers = format!("cause = 'refused'\nlaw = 'no-exposure'\nroot = 'drain'\nsetting = '{setting}'");
             fs::write(student.file("answers.toml"), answers).expect("the file is written");
-            student.assert_check(code, "lab 17");
+            student.assert_lab_check_result(code, "lab 17");
         }
     }
 }
 
 #[test]
-fn labs_started_with_release_0_2_keep_their_task_and_get_advice_that_applies() {
-    let drain = StudentDir::from_released_fixture("labs-0.2/lab-3").edit("plan.toml", "in-place-no-drain", "kops-1.15");
+fn labs_started_with_release_0_2_keep_their_original_task_and_matching_hints() {
+    let drain = StudentDir::copy_from_earlier_release("labs-0.2/lab-3").with_text_replaced(
+        "plan.toml",
+        "in-place-no-drain",
+        "kops-1.15",
+    );
     drain.0.run("lab start 3 lab").assert_code(0);
     assert!(!drain.file("runbook.sh").exists() && drain.file("README.md").exists());
-    drain.assert_check(0, "lab 3 passes");
-    let activity =
-        StudentDir::from_released_fixture("labs-0.2/lab-7").edit("plan.toml", "replicas = 1", "replicas = 4");
-    activity.assert_check(1, "Choose another value for app.web.replicas");
+    drain.assert_lab_check_result(0, "lab 3 passes");
+    let activity = StudentDir::copy_from_earlier_release("labs-0.2/lab-7").with_text_replaced(
+        "plan.toml",
+        "replicas = 1",
+        "replicas = 4",
+    );
+    activity.assert_lab_check_result(1, "Choose another value for app.web.replicas");
 }
 
 #[test]
 fn a_solved_lab_directory_does_not_pass_the_check_of_another_lab() {
-    for student in [StudentDir::with_solution("7", "activity"), StudentDir::from_released_fixture("labs-0.2/lab-7")] {
+    for student in [StudentDir::with_solution("7", "activity"), StudentDir::copy_from_earlier_release("labs-0.2/lab-7")]
+    {
         student.0.run("lab check lab --lab 2").assert_code(1).assert_has("holds lab 7, not lab 2");
     }
     let copied = StudentDir::start_lab("2");
     fs::copy(repository_root().join("tests/released/labs-0.2/lab-7/plan.toml"), copied.file("plan.toml"))
         .expect("it is copied");
-    copied.assert_check(1, "does not allow these changes");
+    copied.assert_lab_check_result(1, "does not allow these changes");
 }
 
 /// The `rollproof` commands in backticks or in indented blocks, except those that open a shell or check the lab.
@@ -178,7 +202,7 @@ fn quoted_rollproof_commands(text: &str) -> Vec<String> {
 }
 
 #[test]
-fn commands_in_readmes_and_hints_work_and_print_the_sections_that_hints_name() {
+fn commands_in_lab_readmes_and_hints_run_and_print_the_report_sections_mentioned() {
     for number in 1..=rollproof::lab::CATALOG.len() {
         let student = StudentDir::start_lab(&number.to_string());
         let mut texts = vec![fs::read_to_string(student.file("README.md")).expect("the lab has a README")];

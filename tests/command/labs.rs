@@ -48,7 +48,7 @@ fn apply_edit(lab: &Lab, from: &str, to: &str) -> String {
     lab.start.replacen(from, to, 1)
 }
 
-const STAGE_HEADER: &str = "[[strategy.stage]]";
+const UPGRADE_STAGE_TOML_HEADER: &str = "[[strategy.stage]]";
 
 #[test]
 fn correct_lab_answers_that_differ_from_the_reference_solution_pass() {
@@ -112,11 +112,12 @@ fn obvious_wrong_answers_do_not_pass_a_lab() {
             assert!(matches!(found, LabCheck::Fails(..)), "{}, {}: {found:?}", lab.slug, edit.1);
         }
     }
-    let one =
-        |groups: &str, steps: &str| format!("{STAGE_HEADER}\nname = \"a\"\ngroups = \"{groups}\"\nsteps = [{steps}]\n");
+    let one = |groups: &str, steps: &str| {
+        format!("{UPGRADE_STAGE_TOML_HEADER}\nname = \"a\"\ngroups = \"{groups}\"\nsteps = [{steps}]\n")
+    };
     let replaced = "\"cordon\", { drain = {} }, \"terminate\", { gate = [\"node-ready\"], every = \"10s\" }";
     for lab in [&of::etcd_backup::LAB, &of::skew::LAB] {
-        let (before, stages) = lab.start.split_once(STAGE_HEADER).expect("its plan has stages");
+        let (before, stages) = lab.start.split_once(UPGRADE_STAGE_TOML_HEADER).expect("its plan has stages");
         let after = stages.find("# A script").map_or("", |place| &stages[place..]);
         for stages in [
             one("masters", "\"cordon\", \"uncordon\""),
@@ -134,7 +135,7 @@ fn obvious_wrong_answers_do_not_pass_a_lab() {
         "{ swap = [\"etcd\", \"kube-apiserver\", \"kube-controller-manager\", \"kube-scheduler\"] }, \"kubelet\"";
     let steps = "\"kubelet\", { gate = [\"node-ready\", \"apps\"], every = \"10s\", times = 2, again = \"10s\" }";
     let workers = one("workers", steps).replace("\"a\"", "\"b\"");
-    let (before, _) = of::etcd_backup::LAB.start.split_once(STAGE_HEADER).expect("its plan has stages");
+    let (before, _) = of::etcd_backup::LAB.start.split_once(UPGRADE_STAGE_TOML_HEADER).expect("its plan has stages");
     let (_, after) = of::etcd_backup::LAB.start.split_once("# A script").expect("it has a fault");
     let around = format!("{before}{}{workers}# {after}", one("masters", in_place_steps));
     let found = check_lab(&of::etcd_backup::LAB, &around, "");
@@ -184,7 +185,7 @@ fn weakening_traffic_or_objectives_does_not_pass_a_lab() {
 }
 
 #[test]
-fn real_cluster_commands_use_the_scenarios_node_and_pod_names() {
+fn lab_commands_for_a_real_cluster_use_the_scenarios_node_and_pod_names() {
     for lab in lab::CATALOG {
         assert!(lab.real.starts_with("$ ") && lab.real.ends_with('\n'), "{}", lab.slug);
         let tools = ["kubectl ", "kops ", "ETCDCTL_API=3 etcdctl ", "curl "];
@@ -325,7 +326,7 @@ fn lab_answers_prints_solutions_with_explanations() {
 }
 
 /// Creates labs for three students: one passed two, one has a broken file, and one's name is a spreadsheet formula.
-fn create_class(home: &TestDir) {
+fn create_labs_for_three_students(home: &TestDir) {
     for (student, number) in [("ada", "1"), ("ada", "5"), ("ben", "10"), ("=1+1", "13")] {
         let folder = format!("class/{student}/lab-{number}");
         home.run_args(&["lab", "start", number, &folder]).assert_code(0);
@@ -340,7 +341,7 @@ fn create_class(home: &TestDir) {
 #[test]
 fn lab_status_shows_all_students_as_a_table_and_as_csv() {
     let home = TestDir::new();
-    create_class(&home);
+    create_labs_for_three_students(&home);
     let text = home.run("lab status class --quiet").assert_code(0).text();
     insta::assert_snapshot!("class", text);
     let csv = home.run("lab status class --csv --quiet").text();

@@ -58,7 +58,7 @@ fn coredns_manifests(health_plugin_body: &str, probe_timing: &str) -> String {
         + &object_yaml("v1 Service", "kube-system/kube-dns", service)
 }
 
-fn host_daemon_set_yaml(id: &str, container: &str) -> String {
+fn host_network_daemon_set_yaml(id: &str, container: &str) -> String {
     workload_yaml("DaemonSet", id, "", "hostNetwork: true, tolerations: [{operator: Exists}]", container)
 }
 
@@ -93,7 +93,7 @@ fn advised_patch_file_text(manifests: &str, arguments: &str, file_name: &str) ->
 }
 
 #[test]
-fn stale_conntrack_entries_delay_lookups_until_the_probe_fails_within_the_lameduck_period() {
+fn stale_conntrack_entries_delay_dns_unless_coredns_turns_unready_during_lameduck() {
     let cluster =
         |probe| coredns_manifests("lameduck 5s", probe) + &pdb_yaml("kube-system/coredns") + &web_manifests("");
     let usual = run_result_json(&cluster(""), "");
@@ -112,7 +112,7 @@ fn stale_conntrack_entries_delay_lookups_until_the_probe_fails_within_the_lamedu
 
 #[test]
 fn a_node_local_cache_has_no_stale_conntrack_entries() {
-    let cache = host_daemon_set_yaml("kube-system/node-local-dns", "image: k8s-dns-node-cache:1.23.1");
+    let cache = host_network_daemon_set_yaml("kube-system/node-local-dns", "image: k8s-dns-node-cache:1.23.1");
     let result =
         run_result_json(&(coredns_manifests("lameduck 5s", "") + &pdb_yaml("kube-system/coredns") + &cache), "");
     assert_eq!((&result["verdict"], finding_workloads_and_causes(&result)), (&json!("holds"), json!([])));
@@ -155,12 +155,15 @@ fn grpc_clients_run_out_of_addresses_unless_pods_are_replaced_slowly() {
 }
 
 #[test]
-fn an_address_that_returns_before_the_pod_network_causes_an_outage() {
+fn announcing_a_service_ip_before_the_nodes_pod_network_works_causes_an_outage() {
     let reboot = |version: &str| {
         let slow = "image: calico/node, readinessProbe: {tcpSocket: {port: 9099}, initialDelaySeconds: 30}";
         let manifests = web_manifests("type: LoadBalancer")
-            + &host_daemon_set_yaml("kube-system/canal", slow)
-            + &host_daemon_set_yaml("metallb-system/speaker", &format!("image: quay.io/metallb/speaker:{version}"))
+            + &host_network_daemon_set_yaml("kube-system/canal", slow)
+            + &host_network_daemon_set_yaml(
+                "metallb-system/speaker",
+                &format!("image: quay.io/metallb/speaker:{version}"),
+            )
             + &object_yaml("metallb.io/v1beta1 L2Advertisement", "metallb-system/lan", "spec: {}");
         run_result_json(&manifests, "--strategy kured")
     };
@@ -171,7 +174,7 @@ fn an_address_that_returns_before_the_pod_network_causes_an_outage() {
 }
 
 #[test]
-fn a_lease_holder_without_a_pod_drops_traffic_with_the_local_policy() {
+fn an_l2_announcing_node_without_a_pod_drops_traffic_with_the_local_policy() {
     let cluster = |policy: &str, announced: &str| {
         let spec = format!("spec: {{loadBalancerIPs: true, serviceSelector: {{matchLabels: {{{announced}}}}}}}");
         web_manifests(&format!("type: LoadBalancer, externalTrafficPolicy: {policy}"))
@@ -249,7 +252,7 @@ fn cilium_replaces_kube_proxy_only_if_its_configuration_says_so() {
     for (value, addon) in [("true", "addon = \"cni-proxy\""), ("false", "addon = \"cni\"")] {
         let config = format!("data: {{kube-proxy-replacement: '{value}'}}");
         let manifests = web_manifests("")
-            + &host_daemon_set_yaml("kube-system/cilium", "image: quay.io/cilium/cilium:v1.17.0")
+            + &host_network_daemon_set_yaml("kube-system/cilium", "image: quay.io/cilium/cilium:v1.17.0")
             + &object_yaml("v1 ConfigMap", "kube-system/cilium-config", &config);
         assert!(run_subcommand_on_manifests("import", &manifests, "").0.contains(addon), "{value}");
         assert_eq!(run_result_json(&manifests, "")["verdict"], "holds");

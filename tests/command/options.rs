@@ -152,7 +152,7 @@ fn long_option_lists_are_grouped_under_headings() {
 }
 
 #[test]
-fn aliases_print_the_same_as_the_released_names() {
+fn option_aliases_give_the_same_output_as_the_original_names() {
     let workspace = WorkingDir::new();
     for (alias, released) in [
         ("list invariants", "list laws"),
@@ -173,7 +173,7 @@ fn aliases_print_the_same_as_the_released_names() {
 }
 
 #[test]
-fn an_invariant_alias_is_stored_under_its_released_name() {
+fn an_invariant_alias_is_stored_under_the_invariants_canonical_name() {
     let workspace = WorkingDir::new();
     for (dir, option) in [("alias", "--invariants PDB,quorum"), ("released", "--laws budget,etcd-quorum")] {
         workspace.stdout(&format!("{SHORT_PROOF_COMMAND} {option} --out {dir}"), &[]);
@@ -191,7 +191,7 @@ fn an_invariant_alias_is_stored_under_its_released_name() {
 }
 
 #[test]
-fn a_variable_acts_like_its_flag_unless_it_is_empty_or_the_flag_is_given() {
+fn an_env_var_acts_like_its_flag_unless_it_is_empty_or_the_flag_is_given() {
     let workspace = WorkingDir::new();
     let resolved =
         |flags: &str, variables: &[_]| workspace.stdout(&format!("check plan.toml --resolved {flags}"), variables);
@@ -236,7 +236,7 @@ fn overrides_from_the_environment_are_applied_before_the_flags() {
 }
 
 #[test]
-fn a_flag_wins_over_a_conflicting_variable() {
+fn a_flag_wins_over_a_conflicting_env_var() {
     let workspace = WorkingDir::new();
     let stderr = |line: &str, variables: &[_]| {
         let finished = workspace.run(line, variables);
@@ -254,7 +254,7 @@ fn a_flag_wins_over_a_conflicting_variable() {
 }
 
 #[test]
-fn an_invalid_variable_is_named_in_the_error() {
+fn an_invalid_env_var_is_named_in_the_error() {
     let workspace = WorkingDir::new();
     for (name, value) in [("LOAD", "lots"), ("QUIET", "maybe"), ("WRITE", "pdf"), ("TO", "latest")] {
         let refused = workspace.run("run plan.toml", &[(name, value)]);

@@ -9,12 +9,12 @@ use crate::common::{load, run_traced};
 
 const REQUEST_DROPPING_OVERRIDES: [&str; 2] = ["app.web.pre_stop=\"0s\"", "app.web.on_sigterm=\"exit\""];
 
-fn render_page(name: &str, overrides: &[&str], seed: u64) -> String {
+fn render_html_replay_page(name: &str, overrides: &[&str], seed: u64) -> String {
     let (outcome, trace) = run_traced(&load(name, overrides), seed);
     replay::render(&outcome, &trace, "rollproof run it").expect("it can be drawn")
 }
 
-fn embedded_data(page: &str) -> Json {
+fn json_embedded_in_html(page: &str) -> Json {
     let (_, after) = page.split_once("<script type=\"application/json\" id=\"data\">").expect("they are there");
     let (data, _) = after.split_once("</script>").expect("they end");
     serde_json::from_str(data).expect("they are JSON")
@@ -22,8 +22,8 @@ fn embedded_data(page: &str) -> Json {
 
 #[test]
 fn replay_page_is_self_contained_and_deterministic() {
-    let first = render_page("book-ch18", &REQUEST_DROPPING_OVERRIDES, 2);
-    assert!(first == render_page("book-ch18", &REQUEST_DROPPING_OVERRIDES, 2));
+    let first = render_html_replay_page("book-ch18", &REQUEST_DROPPING_OVERRIDES, 2);
+    assert!(first == render_html_replay_page("book-ch18", &REQUEST_DROPPING_OVERRIDES, 2));
     let namespaces = ["http://www.w3.org/2000/svg", "http://www.w3.org/1999/xlink"];
     let rest = namespaces.iter().fold(first.clone(), |text, namespace| text.replace(namespace, ""));
     for asks in ["http:", "https:", "src=", "@import", "url(", "fetch(", "XMLHttpRequest", "innerHTML ="] {
@@ -34,7 +34,7 @@ fn replay_page_is_self_contained_and_deterministic() {
 
 #[test]
 fn replay_data_is_in_time_order_and_causes_precede_effects() {
-    let data = embedded_data(&render_page("book-ch18", &REQUEST_DROPPING_OVERRIDES, 2));
+    let data = json_embedded_in_html(&render_html_replay_page("book-ch18", &REQUEST_DROPPING_OVERRIDES, 2));
     let times = |key: &str| -> Vec<f64> {
         data[key].as_array().expect("a list").iter().filter_map(|one| one[0].as_f64()).collect()
     };
@@ -58,8 +58,8 @@ fn replay_data_is_in_time_order_and_causes_precede_effects() {
 
 /// Applying every node change that the HTML replay page lists must give the nodes' state at the end of the run.
 #[test]
-fn replaying_all_changes_gives_the_final_node_state() {
-    let data = embedded_data(&render_page("book-ch18", &[], 1));
+fn applying_all_changes_in_the_html_replay_gives_the_final_node_state() {
+    let data = json_embedded_in_html(&render_html_replay_page("book-ch18", &[], 1));
     let nodes = data["nodes"].as_array().expect("a list");
     let (mut power, mut version): (Vec<i64>, Vec<String>) =
         nodes.iter().map(|node| (if node["first"] == true { 3 } else { 0 }, node["version"].to_string())).unzip();
@@ -78,8 +78,8 @@ fn replaying_all_changes_gives_the_final_node_state() {
 
 #[test]
 fn large_cluster_page_has_pod_counts_and_a_bounded_size() {
-    let page = render_page("perf/roll-500", &["limits.horizon=\"20m\""], 1);
-    let data = embedded_data(&page);
+    let page = render_html_replay_page("perf/roll-500", &["limits.horizon=\"20m\""], 1);
+    let data = json_embedded_in_html(&page);
     assert!(data["detail"] == false && data["pods"].as_array().is_some_and(Vec::is_empty));
     assert!(data["events"].as_array().is_some_and(|events| events.len() <= 20_000));
     assert!(page.len() < 10_000_000, "{}", page.len());
@@ -88,8 +88,8 @@ fn large_cluster_page_has_pod_counts_and_a_bounded_size() {
 /// Users cannot observe the etcd of a managed control plane, so the HTML replay page must not show it either.
 #[test]
 fn replay_page_omits_etcd_for_a_managed_control_plane() {
-    let hidden = render_page("book-ch18", &["strategy.name=\"gke-surge\""], 1);
-    let shown = render_page("book-ch18", &[], 1);
+    let hidden = render_html_replay_page("book-ch18", &["strategy.name=\"gke-surge\""], 1);
+    let shown = render_html_replay_page("book-ch18", &[], 1);
     for word in ["etcd on master-", "etcd voting members are up", ",\"logs\",["] {
         assert_eq!((hidden.contains(word), shown.contains(word)), (false, true), "{word}");
     }

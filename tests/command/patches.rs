@@ -44,7 +44,7 @@ fn run_advise(files: &[(&str, &str)], arguments: &str) -> (Option<i32>, String) 
 }
 
 #[test]
-fn a_change_that_is_not_in_the_patch_does_not_count_for_its_verdict() {
+fn advised_changes_missing_from_the_patch_do_not_count_toward_the_patchs_verdict() {
     let hooked = WEB_WITHOUT_PRESTOP_YAML
         .replace("image: nginx,", "image: nginx, lifecycle: {preStop: {exec: {command: [/wait-shutdown]}}},");
     let files = [("web.yaml", hooked.as_str())];
@@ -105,7 +105,7 @@ fn kustomize_component_can_be_built_without_the_manifests() {
 }
 
 #[test]
-fn timed_out_patch_verification_reports_its_seed_count_and_keeps_a_refutation() {
+fn timed_out_patch_verification_reports_its_seed_count_and_any_failure_found() {
     let (files, options) = (InputFiles::of_text("web.yaml", WEB_WITHOUT_PRESTOP_YAML).unwrap(), Options::default());
     let scenario = Scenario::from_toml(&import(&files, &options).unwrap().scenario).unwrap();
     let stages = std::sync::Mutex::new(Vec::new());

@@ -37,7 +37,7 @@ fn control_plane_with_strategy(strategy: Option<&str>, replicas: u32, extra_toml
     scenario::parse("masters.toml", &text, &[], strategy).unwrap_or_else(|refused| panic!("{refused}"))
 }
 
-fn proof_request(faults: u32, kinds: &[&str], invariants: &[&str]) -> ProveOptions {
+fn prove_options(faults: u32, kinds: &[&str], invariants: &[&str]) -> ProveOptions {
     let owned = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
     let invariants = ask::laws(&owned(invariants)).expect("laws");
     ProveOptions {
@@ -66,13 +66,13 @@ fn run_proof(scenario: &Scenario, request: &ProveOptions) -> Proof {
     try_prove(scenario, request, 2, &mut NoJournal).unwrap_or_else(|failed| panic!("{failed}"))
 }
 
-fn as_json(proof: &Proof) -> String {
+fn proof_as_json(proof: &Proof) -> String {
     rollproof::report::json::render(proof)
 }
 
 #[test]
 fn etcd_crash_during_a_three_node_upgrade_breaks_quorum_and_replays() {
-    let proof = run_proof(&control_plane_only_scenario(3, ""), &proof_request(1, &["core"], &["etcd-quorum"]));
+    let proof = run_proof(&control_plane_only_scenario(3, ""), &prove_options(1, &["core"], &["etcd-quorum"]));
     assert_eq!(proof.verdict, Verdict::Refuted, "{}", proof.finding);
     let found = proof.counterexample.expect("a refutation has one");
     assert_eq!((found.faults, found.law.as_str()), (1, "etcd-quorum"));
@@ -88,12 +88,12 @@ fn etcd_crash_during_a_three_node_upgrade_breaks_quorum_and_replays() {
 #[test]
 fn five_etcd_members_survive_one_fault_but_not_two_or_a_zone_outage() {
     let scenario = control_plane_only_scenario(5, "");
-    let one = run_proof(&scenario, &proof_request(1, &["core"], &["etcd-quorum"]));
+    let one = run_proof(&scenario, &prove_options(1, &["core"], &["etcd-quorum"]));
     assert_eq!(one.verdict, Verdict::Holds, "{}", one.finding);
-    let two = run_proof(&scenario, &proof_request(2, &["etcd-member-stop"], &["etcd-quorum"]));
+    let two = run_proof(&scenario, &prove_options(2, &["etcd-member-stop"], &["etcd-quorum"]));
     assert_eq!(two.verdict, Verdict::Refuted, "{}", two.finding);
     assert_eq!(two.counterexample.map(|found| found.faults), Some(2));
-    let zone = run_proof(&scenario, &proof_request(1, &["zone-outage"], &["etcd-quorum"]));
+    let zone = run_proof(&scenario, &prove_options(1, &["zone-outage"], &["etcd-quorum"]));
     assert_eq!(zone.verdict, Verdict::Refuted, "{}", zone.finding);
 }
 
@@ -136,22 +136,22 @@ fn fault_added_to_a_cloned_run_equals_the_same_fault_in_the_scenario() {
 
 #[test]
 fn proof_is_identical_for_any_number_of_threads() {
-    let (scenario, ask) = (control_plane_only_scenario(3, ""), proof_request(1, &["etcd-member-stop"], &[]));
+    let (scenario, ask) = (control_plane_only_scenario(3, ""), prove_options(1, &["etcd-member-stop"], &[]));
     let alone = try_prove(&scenario, &ask, 1, &mut NoJournal).expect("a proof");
     for jobs in [2, 8] {
         let more = try_prove(&scenario, &ask, jobs, &mut NoJournal).expect("a proof");
-        assert_eq!(as_json(&alone), as_json(&more), "{jobs} threads");
+        assert_eq!(proof_as_json(&alone), proof_as_json(&more), "{jobs} threads");
     }
 }
 
 /// A test `Journal` that records each finished batch of runs, and interrupts the proof after `stop_after_batches`.
-struct StoppingJournal<'s> {
+struct InterruptingProofJournal<'s> {
     finished_batches: Vec<(String, RunTotals)>,
     stop_after_batches: usize,
     stop: &'s AtomicBool,
 }
 
-impl Journal for StoppingJournal<'_> {
+impl Journal for InterruptingProofJournal<'_> {
     fn known(&self, batch: &str) -> Option<RunTotals> {
         self.finished_batches.iter().find(|(name, _)| name == batch).map(|(_, tally)| tally.clone())
     }
@@ -167,16 +167,17 @@ impl Journal for StoppingJournal<'_> {
 #[test]
 fn a_proof_that_was_stopped_and_resumed_gives_the_same_bytes() {
     let (scenario, ask) =
-        (control_plane_only_scenario(3, ""), proof_request(1, &["scheduler-crash"], &["etcd-quorum"]));
+        (control_plane_only_scenario(3, ""), prove_options(1, &["scheduler-crash"], &["etcd-quorum"]));
     let whole = run_proof(&scenario, &ask);
     for after in 1..whole.batches.len() {
         let stop = AtomicBool::new(false);
-        let mut journal = StoppingJournal { finished_batches: Vec::new(), stop_after_batches: after, stop: &stop };
+        let mut journal =
+            InterruptingProofJournal { finished_batches: Vec::new(), stop_after_batches: after, stop: &stop };
         let mut work = ExecOptions { journal: &mut journal, stop: &stop, ..exec_options(2) };
         assert!(matches!(prove(&scenario, &ask, &mut work), Err(SearchFailure::Stopped)), "after {after} batches");
         stop.store(false, Ordering::Relaxed);
         let resumed = try_prove(&scenario, &ask, 2, &mut journal).expect("it goes on");
-        assert_eq!(as_json(&whole), as_json(&resumed), "after {after} batches");
+        assert_eq!(proof_as_json(&whole), proof_as_json(&resumed), "after {after} batches");
     }
 }
 
@@ -198,7 +199,7 @@ fn verify_certificate(certificate: &Certificate) -> Result<(), String> {
 
 #[test]
 fn certificate_verifies_unless_it_is_tampered_with() {
-    let (plan, ask) = (control_plane_only_scenario(3, ""), proof_request(1, &["scheduler-crash"], &["etcd-quorum"]));
+    let (plan, ask) = (control_plane_only_scenario(3, ""), prove_options(1, &["scheduler-crash"], &["etcd-quorum"]));
     let proof = run_proof(&plan, &ask);
     assert_eq!(proof.verdict, Verdict::Holds, "{}", proof.finding);
     let sound = certificate(&plan, &ask, &proof);
@@ -231,7 +232,7 @@ fn certificate_verifies_unless_it_is_tampered_with() {
 #[test]
 fn proof_that_runs_out_of_time_is_undecided_and_still_verifies() {
     let (scenario, ask) =
-        (control_plane_only_scenario(3, ""), proof_request(1, &["scheduler-crash"], &["etcd-quorum"]));
+        (control_plane_only_scenario(3, ""), prove_options(1, &["scheduler-crash"], &["etcd-quorum"]));
     let mut whole = false;
     for after in 0..50 {
         let looks = AtomicU64::new(0);
@@ -278,9 +279,9 @@ fn fault_settings_round_trip_through_toml() {
 }
 
 #[test]
-fn a_refutation_by_a_fault_without_a_target_replays() {
+fn a_counterexample_with_a_fault_that_takes_no_target_replays() {
     let scenario = control_plane_only_scenario(3, "[objective.faults.1]\ncompletion = \"must-complete\"\n");
-    let proof = run_proof(&scenario, &proof_request(1, &["quota-refused"], &["completion"]));
+    let proof = run_proof(&scenario, &prove_options(1, &["quota-refused"], &["completion"]));
     assert_eq!(proof.verdict, Verdict::Refuted, "{}", proof.finding);
     let found = proof.counterexample.expect("a refutation has one");
     let again = parse("counterexample.toml", &found.scenario, &[]);
@@ -290,7 +291,7 @@ fn a_refutation_by_a_fault_without_a_target_replays() {
 #[test]
 fn proof_that_injects_no_fault_is_undecided() {
     let without_target =
-        run_proof(&control_plane_only_scenario(3, ""), &proof_request(1, &["pod-crash"], &["etcd-quorum"]));
+        run_proof(&control_plane_only_scenario(3, ""), &prove_options(1, &["pod-crash"], &["etcd-quorum"]));
     assert_eq!(without_target.verdict, Verdict::Undecided, "{}", without_target.finding);
     assert!(without_target.undecided[0].contains("no fault was injected"), "{:?}", without_target.undecided);
     assert_eq!(without_target.scope.without_target, ["pod-crash"]);
@@ -323,7 +324,7 @@ fn unfinished_upgrade_ranks_below_a_completed_one() {
 }
 
 #[test]
-fn holm_correction_counts_all_pairs_of_variants() {
+fn holm_correction_counts_all_pairs_of_compared_scenarios() {
     let comparison = run_comparison(
         &[
             ("one", control_plane_only_scenario(1, "")),
@@ -342,7 +343,7 @@ fn holm_correction_counts_all_pairs_of_variants() {
 }
 
 #[test]
-fn variant_wins_only_with_a_significant_difference() {
+fn a_compared_scenario_wins_only_with_a_significant_difference() {
     let found = |seeds| {
         run_comparison(
             &[("one", control_plane_only_scenario(1, "")), ("three", control_plane_only_scenario(3, ""))],
@@ -359,7 +360,7 @@ fn variant_wins_only_with_a_significant_difference() {
 }
 
 #[test]
-fn a_plan_does_not_win_against_itself() {
+fn a_scenario_compared_with_itself_has_no_winner() {
     let found =
         run_comparison(&[("one", control_plane_only_scenario(3, "")), ("same", control_plane_only_scenario(3, ""))], 8);
     assert_eq!(found.ties.len(), 1);
@@ -367,7 +368,7 @@ fn a_plan_does_not_win_against_itself() {
 }
 
 #[test]
-fn variant_names_are_never_truncated_at_any_terminal_width() {
+fn compared_scenario_names_are_never_truncated_at_any_terminal_width() {
     let names = ["max_unavailable=1", "max_unavailable=3"];
     let found = run_comparison(&names.map(|name| (name, control_plane_only_scenario(3, ""))), 1);
     let rows = |page: &str, name: &str| page.lines().filter(|line| line.starts_with(&format!("  {name} "))).count();
@@ -389,7 +390,7 @@ fn a_rollout_that_makes_no_progress_can_be_explained() {
 
 #[test]
 fn too_few_seeds_give_undecided_with_a_hint() {
-    let ask = ProveOptions { seeds: 5, ..proof_request(0, &[], &[]) };
+    let ask = ProveOptions { seeds: 5, ..prove_options(0, &[], &[]) };
     let proof = run_proof(&control_plane_only_scenario(3, ""), &ask);
     assert_eq!(proof.verdict, Verdict::Undecided);
     assert!(proof.undecided[0].contains("5 runs with no fault"), "{:?}", proof.undecided);
@@ -398,7 +399,7 @@ fn too_few_seeds_give_undecided_with_a_hint() {
 
 #[test]
 fn scenarios_single_fault_objective_overrides_the_default() {
-    let ask = proof_request(1, &["etcd-member-stop"], &[]);
+    let ask = prove_options(1, &["etcd-member-stop"], &[]);
     let lenient = control_plane_only_scenario(3, "[objective.faults.1]\nquorum_breaks = 1\nmax_exposed = \"any\"\n");
     let strict = run_proof(&control_plane_only_scenario(3, ""), &ask);
     let lenient = run_proof(&lenient, &ask);
@@ -410,7 +411,7 @@ fn scenarios_single_fault_objective_overrides_the_default() {
 /// Without volumes, the fault `volume-stuck` cannot be injected. The proof must report that and be undecided.
 #[test]
 fn volume_stuck_fault_has_no_target_without_volumes() {
-    let proof = run_proof(&control_plane_only_scenario(3, ""), &proof_request(1, &["volume-stuck"], &[]));
+    let proof = run_proof(&control_plane_only_scenario(3, ""), &prove_options(1, &["volume-stuck"], &[]));
     assert_eq!((proof.verdict, proof.scope.without_target), (Verdict::Undecided, vec!["volume-stuck"]));
 }
 
@@ -423,7 +424,7 @@ fn fault_counts_are_weighted_by_their_poisson_probability() {
         seeds: 1_000,
         bound: 0.01,
         faults_per_hour: rate,
-        ..proof_request(1, &["etcd-member-stop"], &[])
+        ..prove_options(1, &["etcd-member-stop"], &[])
     };
     let rare = run_proof(&scenario, &asked(Some(0.01))).weighed.expect("it was asked for");
     let often = run_proof(&scenario, &asked(Some(2.0))).weighed.expect("it was asked for");
@@ -455,12 +456,12 @@ fn single_fault_results(proof: &Proof) -> (Vec<&String>, Vec<&String>, u64, u64,
 }
 
 #[test]
-fn stopping_runs_at_recovery_finds_the_same_failures_as_full_runs() {
+fn stopping_runs_once_the_cluster_recovers_finds_the_same_failures_as_full_runs() {
     let app = "[[node_pool]]\nname = \"workers\"\ncount = 3\n[[node_pool]]\nname = \"clients\"\ncount = 1\n\
                upgrade = false\nruns_apps = false\n[app.web]\nreplicas = 3\npre_stop = \"10s\"\ngrace = \"60s\"\n\
                on_sigterm = \"drain\"\nreadiness = { period = \"2s\" }\n\
                pdb = { max_unavailable = 1 }\ntraffic.users = { from = \"pool:clients\", rps = 20 }\n";
-    let ask = proof_request(1, &["node-power-off", "pod-delete", "api-server-crash"], &[]);
+    let ask = prove_options(1, &["node-power-off", "pod-delete", "api-server-crash"], &[]);
     for strategy in ["kops-1.15", "kubeadm", "gke-surge"] {
         let scenario = control_plane_with_strategy(Some(strategy), 3, app);
         let short = prove_with_search_mode(&scenario, &ask, SearchOptions::default());
@@ -483,7 +484,7 @@ fn stopping_runs_at_recovery_finds_the_same_failures_as_full_runs() {
 #[test]
 fn stale_conntrack_entries_keep_a_run_from_stopping_early() {
     let scenario = common::load("flaws/drained-without-controllers-repaired", &[]);
-    let ask = ProveOptions { bound: 0.2, ..proof_request(1, &["pod-delete"], &[]) };
+    let ask = ProveOptions { bound: 0.2, ..prove_options(1, &["pod-delete"], &[]) };
     let short = prove_with_search_mode(&scenario, &ask, SearchOptions::default());
     let whole = prove_with_search_mode(
         &scenario,
@@ -498,7 +499,7 @@ fn run_stops_early_if_the_fault_cannot_affect_the_upgrade() {
     // kOps replaces nodes and never reboots one, so a fault that affects reboots cannot affect its upgrade.
     let scenario = control_plane_with_strategy(Some("kops-1.15"), 3, "[[node_pool]]\nname = \"workers\"\ncount = 3\n");
     let stage = |kind| {
-        prove_with_search_mode(&scenario, &proof_request(1, &[kind], &["completion"]), SearchOptions::default())
+        prove_with_search_mode(&scenario, &prove_options(1, &[kind], &["completion"]), SearchOptions::default())
             .stages
             .swap_remove(1)
     };
@@ -512,7 +513,7 @@ fn a_run_continues_after_a_kube_proxy_restart_only_if_clients_use_its_node() {
     let events = |clients: &str, kind: &str| {
         let from = format!("app.web.traffic.new.from=\"{clients}\"");
         let scenario = common::load("book-ch18", &[&from]);
-        run_proof(&scenario, &ProveOptions { seeds: 1, ..proof_request(1, &[kind], &["completion"]) }).stages[1]
+        run_proof(&scenario, &ProveOptions { seeds: 1, ..prove_options(1, &[kind], &["completion"]) }).stages[1]
             .tally
             .events
     };
@@ -524,10 +525,10 @@ fn a_run_continues_after_a_kube_proxy_restart_only_if_clients_use_its_node() {
 }
 
 #[test]
-fn fail_fast_stops_at_the_first_refuting_batch_and_verifies() {
+fn fail_fast_proof_stops_at_the_first_failing_batch_and_its_certificate_verifies() {
     let (scenario, ask) = (
         control_plane_only_scenario(3, ""),
-        ProveOptions { seeds: 400, bound: 0.02, ..proof_request(1, &["core"], &["etcd-quorum"]) },
+        ProveOptions { seeds: 400, bound: 0.02, ..prove_options(1, &["core"], &["etcd-quorum"]) },
     );
     let fail_fast =
         prove_with_search_mode(&scenario, &ask, SearchOptions { fail_fast: true, ..SearchOptions::default() });
@@ -544,7 +545,7 @@ fn fail_fast_stops_at_the_first_refuting_batch_and_verifies() {
 
 #[test]
 fn fail_fast_tries_the_worst_fault_kinds_first_and_skips_none() {
-    let ask = ProveOptions { seeds: 1, ..proof_request(1, &["etcd-slow-disk", "node-flapping"], &["etcd-quorum"]) };
+    let ask = ProveOptions { seeds: 1, ..prove_options(1, &["etcd-slow-disk", "node-flapping"], &["etcd-quorum"]) };
     let hurried = |plan| {
         prove_with_search_mode(&plan, &ask, SearchOptions { fail_fast: true, ..SearchOptions::default() })
             .stages
@@ -563,7 +564,7 @@ fn fail_fast_tries_the_worst_fault_kinds_first_and_skips_none() {
 fn counterexample_stays_unminimized_if_time_runs_out() {
     let (scenario, ask) = (
         control_plane_only_scenario(3, "[[node_pool]]\nname = \"w\"\ncount = 1\n"),
-        proof_request(1, &["core"], &["etcd-quorum"]),
+        prove_options(1, &["core"], &["etcd-quorum"]),
     );
     let stop = AtomicBool::new(false);
     let progress = |what: &str, _, _| _ = stop.fetch_or(what.contains("minimizing"), Ordering::Relaxed);
@@ -580,7 +581,7 @@ fn minimization_removes_many_workloads_in_few_tries() {
         (0..60).map(|app| format!("[app.a{app}]\nreplicas = 1\ncpu = \"1m\"\nmemory = \"1Mi\"\n")).collect();
     let scenario =
         control_plane_only_scenario(3, &format!("[[node_pool]]\nname = \"w\"\ncount = 1\nupgrade = false\n{apps}"));
-    let found = run_proof(&scenario, &proof_request(1, &["etcd-member-stop"], &["etcd-quorum"]))
+    let found = run_proof(&scenario, &prove_options(1, &["etcd-member-stop"], &["etcd-quorum"]))
         .counterexample
         .expect("it is refuted");
     assert!(found.shrunk[0] == "removed 60 of 60 workloads" && found.tries < 60, "{:?} {}", found.shrunk, found.tries);
@@ -589,7 +590,7 @@ fn minimization_removes_many_workloads_in_few_tries() {
 /// If a proof has more than 400,000 possible fault injections, it stops each run once all workloads have recovered from
 /// the fault. The runs that it completes as a check must agree.
 #[test]
-fn shortened_runs_of_a_large_proof_agree_with_the_full_run_sample() {
+fn runs_that_a_large_proof_stops_early_agree_with_a_sample_of_complete_runs() {
     let app = |app| {
         format!(
             "[app.a{app}]\nreplicas = 4\ncpu = \"10m\"\nmemory = \"1Mi\"\npre_stop = \"10s\"\non_sigterm = \"drain\"\n\
@@ -602,7 +603,7 @@ fn shortened_runs_of_a_large_proof_agree_with_the_full_run_sample() {
         &("[[node_pool]]\nname = \"w\"\ncount = 8\n".to_owned() + &(0..48).map(app).collect::<String>()),
     );
     let proof =
-        run_proof(&scenario, &ProveOptions { bound: 0.5, ..proof_request(1, &["pod-delete", "pod-crash"], &[]) });
+        run_proof(&scenario, &ProveOptions { bound: 0.5, ..prove_options(1, &["pod-delete", "pod-crash"], &[]) });
     let (stage, found) = (&proof.stages[1], ShortcutChecks::of(&proof.batches));
     assert!(
         stage.placements_before > Some(MAX_EXHAUSTIVE_INJECTIONS) && stage.tally.runs < 2_000,
@@ -621,7 +622,7 @@ fn passing_proof_names_a_scenario_fault_that_was_never_injected() {
             3,
             &format!("[[fault]]\nkind = \"scheduler-crash\"\ntarget = \"master-1\"\nat = \"{at}\"\n"),
         );
-        let proof = run_proof(&scenario, &proof_request(0, &[], &[]));
+        let proof = run_proof(&scenario, &prove_options(0, &[], &[]));
         assert_eq!(proof.verdict, Verdict::Holds);
         proof.next.concat()
     };

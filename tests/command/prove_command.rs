@@ -34,7 +34,7 @@ fn prove_exit_code_reflects_the_verdict_or_error() {
 }
 
 #[test]
-fn refuted_proof_can_be_replayed_verified_and_explained() {
+fn a_failed_proof_can_be_replayed_verified_and_explained() {
     let folder = dir_with_control_plane_scenario();
     let page = folder.run(&format!("{QUORUM_PROOF_COMMAND} --kinds etcd-member-stop")).stdout;
     assert!(page.starts_with("✗ REFUTED: masters"), "{page}");
@@ -66,7 +66,7 @@ fn failure_probability_is_reported_and_its_certificate_verifies() {
 }
 
 #[test]
-fn interrupted_proof_exits_130_and_keeps_finished_batches() {
+fn interrupted_proof_exits_130_and_saves_its_completed_runs() {
     let folder = dir_with_control_plane_scenario();
     let long = "prove masters.toml --faults 0 --bound 0.000001 --seeds 100000000";
     let mut child = folder.command(long).stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("it starts");
@@ -82,7 +82,7 @@ fn interrupted_proof_exits_130_and_keeps_finished_batches() {
 }
 
 /// The checksum of a line of `state.jsonl`: 32-bit FNV-1a.
-fn journal_line_checksum(text: &str) -> String {
+fn progress_file_line_checksum(text: &str) -> String {
     format!("{:08x}", text.bytes().fold(0x811c_9dc5_u32, |h, b| (h ^ u32::from(b)).wrapping_mul(0x0100_0193)))
 }
 
@@ -91,7 +91,7 @@ fn result_folder(folder: &Path, output: &str) -> PathBuf {
 }
 
 #[test]
-fn irreproducible_saved_batch_is_an_internal_error_naming_seed_and_faults() {
+fn saved_proof_progress_that_does_not_reproduce_is_an_error_naming_seed_and_faults() {
     let folder = dir_with_control_plane_scenario();
     let arguments = format!("{QUORUM_PROOF_COMMAND} --kinds etcd-member-stop");
     folder.run(&arguments).assert_code(1);
@@ -100,7 +100,7 @@ fn irreproducible_saved_batch_is_an_internal_error_naming_seed_and_faults() {
     let forged = state.lines().map(|line| match line.split_once(' ') {
         Some((sum, text)) if sum.len() == 8 => {
             let text = text.replace("\"law\":\"etcd-quorum\"", "\"law\":\"version-skew\"");
-            format!("{} {text}\n", journal_line_checksum(&text))
+            format!("{} {text}\n", progress_file_line_checksum(&text))
         }
         _ => format!("{line}\n"),
     });
@@ -127,11 +127,11 @@ fn forged_counterexample_fails_verification_at_any_sampling_rate() {
 
 #[test]
 fn a_proof_gives_the_same_bytes_for_any_number_of_threads_and_after_a_kill() {
-    const LONG_PROOF_COMMAND: &str =
+    const LONG_RUNNING_PROVE_ARGUMENTS: &str =
         "prove masters.toml --laws etcd-quorum --kinds scheduler-crash --bound 0.01 -o json";
     let folder = dir_with_control_plane_scenario();
     let proved = |out: &str, jobs: u32| {
-        let ended = folder.run(&format!("{LONG_PROOF_COMMAND} --out {out} --jobs {jobs}")).assert_code(0);
+        let ended = folder.run(&format!("{LONG_RUNNING_PROVE_ARGUMENTS} --out {out} --jobs {jobs}")).assert_code(0);
         let home = result_folder(folder.path(), out);
         let bytes = |name: &str| std::fs::read(home.join(name)).expect("it is written");
         (ended.stdout, bytes("certificate.json"), bytes("result.json"), bytes("report.txt"))
@@ -140,7 +140,7 @@ fn a_proof_gives_the_same_bytes_for_any_number_of_threads_and_after_a_kill() {
     for jobs in [2, 8] {
         assert_eq!(proved(&format!("with-{jobs}"), jobs), whole, "{jobs} threads");
     }
-    let mut child = folder.command(&format!("{LONG_PROOF_COMMAND} --out killed --jobs 2"));
+    let mut child = folder.command(&format!("{LONG_RUNNING_PROVE_ARGUMENTS} --out killed --jobs 2"));
     let mut child = child.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("it starts");
     let finished = || saved_progress_lines(&folder, "killed");
     while finished() < 3 {

@@ -70,7 +70,7 @@ fn an_event_that_never_occurs_gets_an_upper_bound_that_survives_json() {
 }
 
 #[test]
-fn the_estimate_does_not_depend_on_the_number_of_threads() {
+fn quorum_loss_estimate_does_not_depend_on_the_number_of_threads() {
     let scenario = etcd_crash_scenario(3, "20h", "10m");
     let [one, three] = [1, 3].map(|jobs| estimate_quorum_loss(&scenario, 40, 7, jobs));
     assert_eq!(one, three);
@@ -107,7 +107,7 @@ fn fault_keys_every_and_at_are_mutually_exclusive() {
 }
 
 #[test]
-fn rare_exit_code_says_whether_the_probability_is_below_the_bound() {
+fn exit_code_of_the_rare_subcommand_says_whether_the_probability_is_below_the_bound() {
     let dir = TestDir::new();
     let scenario_file = dir.write("crashing.toml", scenario::resolved(&etcd_crash_scenario(1, "1h", "1m")));
     let run_with = |more: &[&str]| {

@@ -10,7 +10,7 @@ fn fixture_path(name: &str) -> PathBuf {
 }
 
 #[test]
-fn certificate_of_an_older_model_is_verified_by_repeating_the_proof() {
+fn certificate_from_an_older_simulator_version_is_verified_by_repeating_the_proof() {
     let home = TestDir::new();
     let file = fixture_path("certificate.json");
     home.run_args(&["verify", &file.to_string_lossy()]).assert_code(0).assert_has("created with model version 1,");
@@ -41,7 +41,7 @@ fn certificates_of_every_earlier_release_still_verify() {
 }
 
 #[test]
-fn a_baseline_of_an_older_model_is_compared_and_says_so() {
+fn a_baseline_from_an_older_simulator_version_is_compared_with_a_note() {
     let home = TestDir::new();
     std::fs::copy(fixture_path("baseline.json"), home.join("baseline.json")).expect("there is room");
     let plan = common::path("flaws/no-pre-stop-repaired");
@@ -55,7 +55,7 @@ fn a_baseline_of_an_older_model_is_compared_and_says_so() {
 }
 
 #[test]
-fn a_refuted_certificate_verifies_although_its_violation_is_worded_differently_now() {
+fn a_failing_certificate_verifies_although_its_violation_message_has_changed() {
     let home = TestDir::new();
     let file = fixture_path("stuck-pdb.json");
     assert!(std::fs::read_to_string(&file).expect("the fixture exists").contains("budget web allows no eviction"));
@@ -83,7 +83,7 @@ fn verification_ignores_the_message_of_a_violation_and_nothing_else() {
 }
 
 #[test]
-fn shards_of_the_last_release_merge() {
+fn partial_results_saved_by_the_last_release_can_be_merged() {
     let home = TestDir::new();
     home.run_args(&["merge", &fixture_path("shards").to_string_lossy()])
         .assert_code(1)
@@ -100,7 +100,7 @@ fn a_lab_that_was_started_with_the_last_release_still_checks() {
 }
 
 #[test]
-fn an_old_baseline_without_risk_fields_still_accepts_its_known_failure() {
+fn an_old_baseline_file_that_lacks_newer_fields_still_accepts_its_known_failure() {
     let home = TestDir::new();
     let baseline = fixture_path("quorum-baseline.json");
     let command = "prove book-ch18 --kinds etcd-member-stop --laws etcd-quorum --bound 0.1 --baseline";
@@ -109,7 +109,7 @@ fn an_old_baseline_without_risk_fields_still_accepts_its_known_failure() {
 }
 
 #[test]
-fn a_baseline_from_before_the_eks_timing_changed_still_accepts_its_plan() {
+fn a_baseline_saved_before_the_eks_timing_changed_still_accepts_its_scenario() {
     let home = TestDir::new();
     let plan = common::path("strategies/eks-managed-best");
     let (plan, baseline) = (plan.to_string_lossy(), fixture_path("eks-baseline.json"));

@@ -10,7 +10,7 @@ use serde_json::Value as Json;
 
 use crate::common::{self, TestDir, parse, repository_root};
 
-const BOOK_CH18_RUNBOOK: &str = include_str!("../../scenarios/runbooks/book-ch18.sh");
+const EXAMPLE_KOPS_RUNBOOK: &str = include_str!("../../scenarios/runbooks/book-ch18.sh");
 const KUBEADM_RUNBOOK: &str = include_str!("../../scenarios/runbooks/kubeadm.sh");
 
 fn temp_dir_with_runbook(runbook: &str) -> TestDir {
@@ -29,7 +29,7 @@ fn file_and_line_of(runbook: &str, needle: &str) -> String {
 
 #[test]
 fn built_in_runbooks_succeed_without_findings_or_lost_requests() {
-    for text in [BOOK_CH18_RUNBOOK, KUBEADM_RUNBOOK] {
+    for text in [EXAMPLE_KOPS_RUNBOOK, KUBEADM_RUNBOOK] {
         let scenario = common::load("book-ch18", &[]).with_runbook("r.sh", text).unwrap();
         for seed in 1..=5 {
             let outcome = scenario.run(seed).unwrap();
@@ -43,7 +43,7 @@ fn built_in_runbooks_succeed_without_findings_or_lost_requests() {
 fn common_mistakes_are_reported_at_their_line() {
     for (runbook, line, fix) in [
         (without_lines_containing(KUBEADM_RUNBOOK, "kubectl drain"), "restart kubelet", "kubectl drain workers-1"),
-        (BOOK_CH18_RUNBOOK.replace("Node --yes", "Node --yes --cloudonly"), "--cloudonly", "drain each node"),
+        (EXAMPLE_KOPS_RUNBOOK.replace("Node --yes", "Node --yes --cloudonly"), "--cloudonly", "drain each node"),
         (KUBEADM_RUNBOOK.replace("=1.15.7", "=1.16.4"), "upgrade apply", "to 1.15 first"),
         (without_lines_containing(KUBEADM_RUNBOOK, "kubeadm upgrade"), "restart kubelet", "before any kubelet"),
         (without_lines_containing(KUBEADM_RUNBOOK, "kubectl uncordon"), "kubectl drain", "kubectl uncordon"),
@@ -55,7 +55,7 @@ fn common_mistakes_are_reported_at_their_line() {
 }
 
 #[test]
-fn unsupported_lines_exit_2_and_nothing_is_executed() {
+fn unsupported_runbook_lines_exit_2_and_nothing_is_executed() {
     let folder =
         temp_dir_with_runbook("rm r.sh\ncurl -o made file:///dev/null\necho a | tee made\necho $(touch made)\n");
     let stderr = folder.run("run book-ch18 --runbook r.sh").assert_code(2).stderr;
@@ -64,7 +64,7 @@ fn unsupported_lines_exit_2_and_nothing_is_executed() {
 }
 
 #[test]
-fn a_saved_session_gives_the_same_figures_as_a_run() {
+fn a_saved_shell_session_gives_the_same_results_as_running_its_runbook() {
     let folder = temp_dir_with_runbook("");
     let typed = "kubectl drain workers-9\nkubectl cordon workers-2\nundo\nfault node-power-off workers-1 lasting=1m\n\
                  sleep 5m\nsave saved.sh\n";
@@ -86,7 +86,7 @@ fn a_saved_scenario_does_not_need_the_runbook_file() {
 }
 
 #[test]
-fn a_runbook_works_on_manifests() {
+fn a_runbook_can_be_simulated_on_imported_manifests() {
     let folder = temp_dir_with_runbook("kubectl get pods -A\n");
     let shop = repository_root().join("scenarios/shop/web.yaml");
     fs::copy(shop, folder.join("web.yaml")).unwrap();

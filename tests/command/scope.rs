@@ -30,7 +30,7 @@ location = "overlay/kustomization.yaml:1"
 "#;
 
 /// `prove`, `advise` and `compare` command lines, with arguments that keep them fast.
-const QUICK_MULTI_SEED_COMMANDS: [&[&str]; 3] = [
+const FAST_PROVE_ADVISE_COMPARE_ARGS: [&[&str]; 3] = [
     &["prove", "--faults", "0", "--bound", "0.5", "--confidence", "0.6"],
     &["advise", "--seeds", "1"],
     &["compare", "--vary", "app.web.replicas=2,3", "--seeds", "1"],
@@ -100,7 +100,7 @@ impl InputDir {
 #[test]
 fn unsimulated_input_makes_every_command_undecided_until_it_is_accepted() {
     let input = InputDir::new("plan.toml", &format!("{PASSING_SCENARIO_TOML}{UNSIMULATED_INPUT_TOML}"));
-    for command in QUICK_MULTI_SEED_COMMANDS.into_iter().chain([&["run"][..]]) {
+    for command in FAST_PROVE_ADVISE_COMPARE_ARGS.into_iter().chain([&["run"][..]]) {
         let ran = input.run(command, &[]);
         assert!(ran.stdout.starts_with("? UNDECIDED"), "{}", ran.text());
         ran.assert_code(3)
@@ -114,7 +114,7 @@ fn unsimulated_input_makes_every_command_undecided_until_it_is_accepted() {
 }
 
 #[test]
-fn unsimulated_input_is_accepted_by_flag_variable_or_key_but_not_by_a_wrong_id() {
+fn unsimulated_input_is_accepted_by_flag_env_var_or_scenario_key_but_not_by_a_wrong_id() {
     let other = UNSIMULATED_INPUT_TOML.replace("unrendered", "terraform");
     let input = InputDir::new(
         "plan.toml",
@@ -128,7 +128,7 @@ fn unsimulated_input_is_accepted_by_flag_variable_or_key_but_not_by_a_wrong_id()
 }
 
 #[test]
-fn simulation_gaps_survive_the_resolved_scenario_and_apply_in_the_library() {
+fn unsimulated_input_is_kept_in_the_resolved_scenario_and_affects_library_verdicts() {
     let scenario = parse("plan", &format!("{PASSING_SCENARIO_TOML}{UNSIMULATED_INPUT_TOML}"), &[]);
     assert_eq!(scenario.run(1).expect("it runs").verdict, Verdict::Undecided);
     let accepted = scenario.accepting(&["unrendered".to_owned()]).expect("a known id");
@@ -142,16 +142,16 @@ fn unsimulated_input_hides_no_violation_and_is_not_hidden_by_a_baseline() {
     let input = InputDir::new("plan.toml", &format!("{PASSING_SCENARIO_TOML}{UNSIMULATED_INPUT_TOML}"));
     let blocked = ["--set", "app.web.pdb.min_available=2"];
     input.run(&["run"], &blocked).assert_code(1).assert_says("1 gap (input that is not simulated) could hide more");
-    let prove = [QUICK_MULTI_SEED_COMMANDS[0], &blocked, &["--fail-fast", "--baseline", "baseline.json"]].concat();
+    let prove = [FAST_PROVE_ADVISE_COMPARE_ARGS[0], &blocked, &["--fail-fast", "--baseline", "baseline.json"]].concat();
     input.run(&prove, &["--update-baseline"]).assert_code(0);
     input.run(&prove, &[]).assert_code(3);
     input.run(&prove, &["--accept", "unrendered"]).assert_code(0);
 }
 
 #[test]
-fn no_report_format_shows_a_pass_with_an_unaccepted_simulation_gap() {
+fn no_report_format_shows_a_pass_while_unsimulated_input_is_not_accepted() {
     let input = InputDir::new("plan.toml", &format!("{PASSING_SCENARIO_TOML}{UNSIMULATED_INPUT_TOML}"));
-    for command in [&["run"], QUICK_MULTI_SEED_COMMANDS[0]] {
+    for command in [&["run"], FAST_PROVE_ADVISE_COMPARE_ARGS[0]] {
         input.run(command, &["--write", "markdown,junit,sarif", "--out", command[0]]).assert_code(3);
         let read = |file| std::fs::read_to_string(input.result_file_path(command[0], file)).expect("the report exists");
         assert!(read("summary.md").contains("undecided") && read("summary.md").contains("--accept unrendered"));
@@ -162,12 +162,12 @@ fn no_report_format_shows_a_pass_with_an_unaccepted_simulation_gap() {
 }
 
 #[test]
-fn certificates_and_shards_record_unsimulated_input_and_its_acceptance() {
+fn certificates_and_partial_results_record_unsimulated_input_and_whether_it_is_accepted() {
     let input = InputDir::new("plan.toml", &format!("{PASSING_SCENARIO_TOML}{UNSIMULATED_INPUT_TOML}"));
     for (options, verdict, code) in [(&[][..], "undecided", 3), (&["--accept", "unrendered"], "holds", 0)] {
         for shard in ["1/2", "2/2"] {
             input.run(
-                QUICK_MULTI_SEED_COMMANDS[0],
+                FAST_PROVE_ADVISE_COMPARE_ARGS[0],
                 &[options, &["--shard", shard, "--out", &format!("shards-{verdict}")]].concat(),
             );
         }
@@ -225,11 +225,11 @@ fn an_imported_value_is_no_longer_listed_as_assumed_once_it_is_edited() {
 }
 
 #[test]
-fn a_violation_that_only_the_assumed_node_count_causes_is_an_assumption() {
+fn a_violation_caused_only_by_the_assumed_node_count_is_reported_as_an_assumption() {
     let one_node = PASSING_SCENARIO_TOML.replace("count = 2", "count = 1");
     InputDir::new("plan.toml", &one_node).run(&["run"], &[]).assert_code(1);
     let input = InputDir::new("plan.toml", &(one_node + "assumed.node-count = [{ count = 1, of = [\"workers\"] }]"));
-    for command in QUICK_MULTI_SEED_COMMANDS.into_iter().chain([&["run"][..]]) {
+    for command in FAST_PROVE_ADVISE_COMPARE_ARGS.into_iter().chain([&["run"][..]]) {
         let ran = input.run(command, &["-o", "json"]).assert_code(0);
         assert_eq!(assumptions(&ran, "node-count")[0]["flips_verdict"], json!(true));
         assert_eq!(input.run(command, &["--strict"]).code, Some(3), "{command:?}");
@@ -239,7 +239,7 @@ fn a_violation_that_only_the_assumed_node_count_causes_is_an_assumption() {
 }
 
 #[test]
-fn a_violation_that_only_the_assumed_load_balancer_causes_is_an_assumption() {
+fn a_violation_caused_only_by_the_assumed_load_balancer_is_reported_as_an_assumption() {
     let plan = r#"
         schema = 1
         cluster.version = { from = "1.33.0", to = "1.34.0" }
@@ -280,7 +280,7 @@ fn the_local_traffic_policy_behind_an_unknown_load_balancer_is_a_flagged_assumpt
 fn every_command_notes_the_lack_of_traffic_and_lists_preexisting_problems() {
     let nodes = "count = 3, nodes = [{ name = \"a\" }, { name = \"b\" }, { name = \"c\", cordoned = true }]";
     let input = InputDir::new("plan.toml", &PASSING_SCENARIO_TOML.replace("count = 2", nodes));
-    for command in QUICK_MULTI_SEED_COMMANDS.into_iter().chain([&["run"][..]]) {
+    for command in FAST_PROVE_ADVISE_COMPARE_ARGS.into_iter().chain([&["run"][..]]) {
         input
             .run(command, &[])
             .assert_says("no requests are judged")

@@ -120,7 +120,7 @@ fn mismatched_shards_are_rejected_with_their_paths_and_the_difference() {
 }
 
 #[test]
-fn shards_of_a_newer_model_are_refused_although_they_agree_with_one_another() {
+fn merge_refuses_partial_results_from_a_newer_simulator_version() {
     let home = &temp_workspace();
     for (words, of) in [(COMPARE_COMMAND, "comparison"), (PROVE_COMMAND, "proof")] {
         for number in [1, 2] {

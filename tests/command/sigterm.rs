@@ -70,7 +70,7 @@ fn upgrade_scenario(workload_toml: &str) -> Scenario {
     parse("upgrade", &text, &[])
 }
 
-fn time_at_risk(scenario: &Scenario, seed: u64) -> f64 {
+fn secs_at_risk_of_request_loss(scenario: &Scenario, seed: u64) -> f64 {
     common::run(scenario, seed).requests.by_app["web"].exposed_s
 }
 
@@ -81,13 +81,13 @@ fn a_draining_server_does_not_wait_for_the_spare_connections_of_a_pool() {
     let [drain, close_idle] =
         ["drain", "close-idle"].map(|it| upgrade_scenario(&format!("on_sigterm = \"{it}\"\n{clients}")));
     for seed in 1..=8 {
-        assert_eq!(time_at_risk(&drain, seed), 0.0, "seed {seed}");
+        assert_eq!(secs_at_risk_of_request_loss(&drain, seed), 0.0, "seed {seed}");
     }
-    assert!(time_at_risk(&close_idle, 1) > 0.0);
+    assert!(secs_at_risk_of_request_loss(&close_idle, 1) > 0.0);
 }
 
 #[test]
 fn a_sidecar_ends_the_requests_of_a_server_that_ignores_sigterm() {
-    assert_eq!(time_at_risk(&upgrade_scenario("on_sigterm = \"ignore\""), 1), 0.0);
-    assert!(time_at_risk(&upgrade_scenario("on_sigterm = \"ignore\"\nsidecar = {}"), 1) > 0.0);
+    assert_eq!(secs_at_risk_of_request_loss(&upgrade_scenario("on_sigterm = \"ignore\""), 1), 0.0);
+    assert!(secs_at_risk_of_request_loss(&upgrade_scenario("on_sigterm = \"ignore\"\nsidecar = {}"), 1) > 0.0);
 }

@@ -208,8 +208,8 @@ fn build_small_trace(lossy: bool) -> Trace {
         builder.move_pod(pair[1], start + 12.0);
         builder.move_pod(stores[index], start + 30.0);
         if lossy {
-            record_loss(&mut builder, group, pair[0], start + 1.3, LossCause::Refused, 14 + 2 * index as u64);
-            record_loss(&mut builder, group, pair[1], start + 12.4, LossCause::Reset, 3);
+            record_lost_requests(&mut builder, group, pair[0], start + 1.3, LossCause::Refused, 14 + 2 * index as u64);
+            record_lost_requests(&mut builder, group, pair[1], start + 12.4, LossCause::Reset, 3);
         }
     }
     if lossy {
@@ -217,12 +217,12 @@ fn build_small_trace(lossy: bool) -> Trace {
         builder.record(712.0, Fact::ApiServes { answering: 0, in_rotation: 2 });
         builder.record(744.0, Fact::QuorumIs { up: 2, voters: 3 });
         builder.record(746.0, Fact::ApiServes { answering: 2, in_rotation: 2 });
-        record_loss(&mut builder, group, stores[0], 1010.0, LossCause::BlackHole, 22);
+        record_lost_requests(&mut builder, group, stores[0], 1010.0, LossCause::BlackHole, 22);
     }
     builder.finish(1900.0)
 }
 
-fn record_loss(builder: &mut TraceBuilder, group: GroupId, pod: PodId, at: f64, loss: LossCause, count: u64) {
+fn record_lost_requests(builder: &mut TraceBuilder, group: GroupId, pod: PodId, at: f64, loss: LossCause, count: u64) {
     let pod = Some(pod);
     let since = Time::from_nanos((at * 1e9) as u64);
     builder.record(at + 1.0, Fact::RequestsLost { group, pod, loss, count, since });
@@ -235,7 +235,7 @@ pub(crate) fn small_trace() -> Trace {
 }
 
 /// Like `small_trace`, but with lost requests and a temporary loss of etcd quorum.
-pub(crate) fn lossy_trace() -> Trace {
+pub(crate) fn trace_with_lost_requests() -> Trace {
     build_small_trace(true)
 }
 
@@ -265,7 +265,14 @@ pub(crate) fn large_cluster() -> (Outcome, Trace) {
         builder.move_pod(pods[2 * index], start + 1.0);
         builder.move_pod(pods[2 * index + 1], start + 12.0);
         if index % 60 == 7 {
-            record_loss(&mut builder, group, pods[2 * index], start + 1.3, LossCause::Refused, 3 + index as u64 % 11);
+            record_lost_requests(
+                &mut builder,
+                group,
+                pods[2 * index],
+                start + 1.3,
+                LossCause::Refused,
+                3 + index as u64 % 11,
+            );
         }
     }
     outcome.upgrade.seconds = 31_900.0;
@@ -278,14 +285,14 @@ pub(crate) fn large_cluster() -> (Outcome, Trace) {
 pub(crate) fn sample_runs() -> Vec<(&'static str, Outcome, Trace)> {
     let (mut outcome, trace) = large_cluster();
     let fault = |at_s| {
-        let mut fault = super::base_fired_fault();
+        let mut fault = super::sample_injected_fault();
         (fault.fault, fault.at_s, fault.times, fault.during_upgrade) = ("bad-image at web".to_owned(), at_s, 1, true);
         fault
     };
     outcome.faults_fired = [0.0, 0.0, 900.0, 16_000.0, 31_000.0, 32_000.0].map(fault).into();
     vec![
         ("book", passing_outcome(), small_trace()),
-        ("lossy", refuted_outcome(), lossy_trace()),
+        ("lossy", refuted_outcome(), trace_with_lost_requests()),
         ("fleet", outcome, trace),
         ("empty", passing_outcome(), Trace::default()),
     ]

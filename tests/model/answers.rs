@@ -99,7 +99,7 @@ fn setting_one_fault_objective_key_keeps_the_other_defaults() {
     assert_eq!(of("max_lost = 3\n").completion, empty.completion);
 }
 
-fn single_fault_request(kinds: &[&str]) -> ProveOptions {
+fn single_fault_prove_options(kinds: &[&str]) -> ProveOptions {
     let kinds: Vec<String> = kinds.iter().map(|kind| (*kind).to_owned()).collect();
     let kinds = ask::kinds(&kinds).expect("kinds");
     ProveOptions {
@@ -115,9 +115,9 @@ fn single_fault_request(kinds: &[&str]) -> ProveOptions {
 }
 
 #[test]
-fn harm_that_a_fault_causes_without_an_upgrade_does_not_refute() {
+fn harm_that_a_fault_causes_without_an_upgrade_does_not_fail_the_upgrade() {
     let scenario = lossless_scenario("none", "[limits]\nhorizon = \"20m\"\n");
-    let proof = prove(&scenario, &single_fault_request(&["node-power-off", "pod-delete"]), &mut exec_options(2))
+    let proof = prove(&scenario, &single_fault_prove_options(&["node-power-off", "pod-delete"]), &mut exec_options(2))
         .expect("it ends");
     assert_eq!(proof.verdict, Verdict::Holds, "{}", proof.finding);
     let day = proof.quiet_day.iter().find(|day| day.faults == "node-power-off").expect("it costs something");
@@ -125,11 +125,11 @@ fn harm_that_a_fault_causes_without_an_upgrade_does_not_refute() {
 }
 
 #[test]
-fn fault_that_does_more_harm_during_an_upgrade_refutes_and_stays_in_the_counterexample() {
+fn fault_that_does_more_harm_during_an_upgrade_fails_it_and_stays_in_the_counterexample() {
     // Use only two workers, so that losing one while the other is drained takes down the workload's last pod.
     let plan =
         parse("shop.toml", &scenario::document(&lossless_scenario("kops", "")).replace("count = 4", "count = 2"), &[]);
-    let proof = prove(&plan, &single_fault_request(&["node-power-off"]), &mut exec_options(2)).expect("it ends");
+    let proof = prove(&plan, &single_fault_prove_options(&["node-power-off"]), &mut exec_options(2)).expect("it ends");
     assert_eq!(proof.verdict, Verdict::Refuted, "{}", proof.finding);
     let found = proof.counterexample.expect("a refutation has one");
     assert!(proof.finding.contains(&found.plans_own.message), "the headline speaks of this plan: {}", proof.finding);
@@ -182,7 +182,7 @@ fn advise_honours_the_stop_flag() {
 }
 
 #[test]
-fn advice_does_not_change_kept_keys() {
+fn advice_does_not_change_settings_listed_in_the_keep_option() {
     let plan = scenario::document(&lossless_scenario("eks-managed", "")).replace("pre_stop = \"15s\"\n", "");
     let free = run_advise(&parse("shop.toml", &plan, &[]), &[]);
     assert!(free.changes.iter().any(|change| change.path == "app.web.pre_stop"), "{free:#?}");
@@ -246,9 +246,9 @@ fn advise_suggests_a_key_for_an_unknown_path_in_the_keep_option() {
 }
 
 #[test]
-fn proof_stops_sampling_after_a_refuting_batch() {
+fn proof_stops_sampling_seeds_after_a_batch_with_a_violation() {
     let careless = scenario::document(&lossless_scenario("eks-managed", "")).replace("pre_stop = \"15s\"\n", "");
-    let asked = ProveOptions { faults: 0, seeds: 100_000, bound: 0.05, ..single_fault_request(&[]) };
+    let asked = ProveOptions { faults: 0, seeds: 100_000, bound: 0.05, ..single_fault_prove_options(&[]) };
     let proof = prove(&parse("shop.toml", &careless, &[]), &asked, &mut exec_options(2)).expect("it ends");
     let runs: u64 = proof.stages.iter().map(|stage| stage.tally.runs).sum();
     assert_eq!(proof.verdict, Verdict::Refuted);

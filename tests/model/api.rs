@@ -77,7 +77,7 @@ fn two_ready_pods_invariant() -> Invariant {
 }
 
 #[test]
-fn custom_invariant_refutes_at_the_same_time_with_or_without_a_trace() {
+fn custom_invariant_fails_at_the_same_time_with_or_without_a_trace() {
     let strict = base_builder().build().expect("it is valid").with_law(two_ready_pods_invariant());
     let plain = strict.run(1).expect("it runs");
     let traced = sim::run(&strict, 1, RunOptions { trace: true, ..RunOptions::default() }).expect("it runs").outcome;
@@ -96,7 +96,7 @@ fn passing_scenario() -> Scenario {
 }
 
 #[test]
-fn unmet_eventually_invariant_refutes_and_unmet_sometimes_invariant_is_undecided() {
+fn unmet_eventually_invariant_fails_and_unmet_sometimes_invariant_is_undecided() {
     let with = |law| passing_scenario().with_law(law).run(1).expect("it runs");
     let never = with(Invariant::eventually("ten pods", |truth| truth.ready("web") >= Some(10)));
     assert_eq!((never.verdict, never.reasons[0].at_s), (Verdict::Refuted, never.sim_seconds));

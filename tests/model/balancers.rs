@@ -37,7 +37,7 @@ fn local_traffic_policy_loses_nothing_in_an_idle_cluster() {
 }
 
 /// Permanently powers off a node that has no `web` pod. Detection is up to the load balancer's health checks.
-const POWER_OFF_SPARE_NODE: &str = r#"
+const POWER_OFF_NODE_WITHOUT_PODS_TOML: &str = r#"
 [[node_pool]]
 name = "spare"
 count = 2
@@ -55,7 +55,7 @@ lasting = "never"
 #[test]
 fn retrying_load_balancer_hides_a_dead_node_from_new_connections() {
     for seed in 1..=3 {
-        let outcome = run_behind_balancer("preset = \"elb-classic\"", POWER_OFF_SPARE_NODE, seed);
+        let outcome = run_behind_balancer("preset = \"elb-classic\"", POWER_OFF_NODE_WITHOUT_PODS_TOML, seed);
         // Only the requests in flight through the node are lost.
         assert!(outcome.requests.lost <= 2, "{:?}", outcome.requests);
         assert!(outcome.requests.exposed_s < 0.1, "{:?}", outcome.requests);
@@ -65,7 +65,7 @@ fn retrying_load_balancer_hides_a_dead_node_from_new_connections() {
 #[test]
 fn nlb_loses_a_dead_nodes_share_until_health_checks_fail() {
     for seed in 1..=3 {
-        let outcome = run_behind_balancer("preset = \"nlb\"", POWER_OFF_SPARE_NODE, seed);
+        let outcome = run_behind_balancer("preset = \"nlb\"", POWER_OFF_NODE_WITHOUT_PODS_TOML, seed);
         // The NLB sends requests to the dead node for 100 to 140 s: three health checks 30 s apart, a 10 s timeout for
         // the last, and 30 to 40 s until the result takes effect.
         assert!((100.0..=140.0).contains(&outcome.requests.exposed_s), "{:?}", outcome.requests);
@@ -79,8 +79,8 @@ fn nlb_loses_a_dead_nodes_share_until_health_checks_fail() {
 fn client_times_out_before_a_slow_load_balancer_retry() {
     let patient = "preset = \"elb-classic\", connect_timeout = \"4s\"";
     let slow = "preset = \"elb-classic\", connect_timeout = \"6s\"";
-    assert!(run_behind_balancer(patient, POWER_OFF_SPARE_NODE, 1).requests.lost <= 2);
-    assert!(run_behind_balancer(slow, POWER_OFF_SPARE_NODE, 1).requests.lost > 200);
+    assert!(run_behind_balancer(patient, POWER_OFF_NODE_WITHOUT_PODS_TOML, 1).requests.lost <= 2);
+    assert!(run_behind_balancer(slow, POWER_OFF_NODE_WITHOUT_PODS_TOML, 1).requests.lost > 200);
 }
 
 /// The streams lost when a node is cordoned on Kubernetes 1.18, which removes it from the load balancer. A PDB prevents

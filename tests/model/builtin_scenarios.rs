@@ -62,7 +62,7 @@ fn builtin_scenarios_start_with_a_comment_giving_question_expectation_and_source
 }
 
 #[test]
-fn scenarios_in_the_measured_directory_share_cluster_and_node_pools() {
+fn scenarios_that_model_the_measured_cluster_share_its_settings_and_node_pools() {
     let cluster = |name: &str| {
         let file = toml_text_to_json(&std::fs::read_to_string(common::path(name)).expect("it is there"));
         (file["cluster"].clone(), file["node_pool"].clone())

@@ -10,7 +10,7 @@ use crate::common::{event_times, load, run, run_traced, trace_of};
 const SEED_RANGE: std::ops::RangeInclusive<u64> = 1..=20;
 
 /// When the drain or restart begins in each scenario under `scenarios/measured`, in seconds.
-const ACTION_START_S: f64 = 60.0;
+const EXPERIMENT_START_SECS: f64 = 60.0;
 
 /// The start time and duration of each step in this phase, in seconds.
 fn phase_times(outcome: &Outcome, phase: &str) -> Vec<(f64, f64)> {
@@ -19,7 +19,7 @@ fn phase_times(outcome: &Outcome, phase: &str) -> Vec<(f64, f64)> {
 }
 
 /// Returns the first message that the simulated upgrade tool printed, which summarizes its first drain.
-fn first_tool_output(outcome: &Outcome) -> &str {
+fn first_upgrade_tool_message(outcome: &Outcome) -> &str {
     &outcome.upgrade.remarks.first().expect("each drain is remarked on").text
 }
 
@@ -30,12 +30,12 @@ fn draining_two_pods_with_min_available_5_of_6_retries_one_eviction() {
         let outcome = run(&scenario, seed);
         assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "seed {seed}");
         assert!(
-            first_tool_output(&outcome).ends_with("(pods: 2, retries of blocked evictions: 1)"),
+            first_upgrade_tool_message(&outcome).ends_with("(pods: 2, retries of blocked evictions: 1)"),
             "{}",
-            first_tool_output(&outcome)
+            first_upgrade_tool_message(&outcome)
         );
         let (start, drain_secs) = phase_times(&outcome, "draining")[0];
-        assert!((start - ACTION_START_S).abs() < 0.1, "seed {seed}: {start}");
+        assert!((start - EXPERIMENT_START_SECS).abs() < 0.1, "seed {seed}: {start}");
         // The drain takes at least 6 s, because the second eviction comes 5 s after the first. The kubelet deletes that
         // Pod object in one of its status batches, 10 s apart, or, if the 1.20.2 kubelet lost a race, after the next
         // container garbage collection, up to a minute later.
@@ -52,9 +52,9 @@ fn draining_a_single_replica_is_an_outage_until_its_replacement_is_ready() {
         let outcome = run(&scenario, seed);
         assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "seed {seed}");
         assert!(
-            first_tool_output(&outcome).ends_with("(pods: 1, retries of blocked evictions: 0)"),
+            first_upgrade_tool_message(&outcome).ends_with("(pods: 1, retries of blocked evictions: 0)"),
             "{}",
-            first_tool_output(&outcome)
+            first_upgrade_tool_message(&outcome)
         );
         assert_eq!(outcome.pods.min_ready["web"], 0, "seed {seed}");
         let outage = outcome.requests.longest_outage_s;
@@ -81,7 +81,7 @@ fn rolling_control_plane_restart_loses_no_workload_requests() {
         assert_eq!(outcome.verdict, Verdict::Holds, "seed {seed}: {:?}", outcome.reasons);
         assert_eq!((outcome.requests.lost, outcome.requests.exposed_s), (0, 0.0), "seed {seed}");
         let restart_times: Vec<f64> =
-            phase_times(&outcome, "transition").iter().map(|(start, _)| start - ACTION_START_S).collect();
+            phase_times(&outcome, "transition").iter().map(|(start, _)| start - EXPERIMENT_START_SECS).collect();
         // Restarting a control-plane node takes 22 s of waits plus five commands of 15 to 40 ms (one stop and four
         // starts; the other stops overlap with a wait). Each node starts after the previous one.
         for (down, waits) in restart_times.iter().zip([0.0, 22.0, 44.0]) {
@@ -132,7 +132,7 @@ fn undrained_pods_survive_a_kubelet_restart_but_are_unready_until_probed() {
     assert_eq!(event_times(&trace, |fact| matches!(fact, Fact::PodExited { .. })), Vec::<f64>::new());
     let unready = event_times(&trace, |fact| matches!(fact, Fact::PodReady { ready: false, .. }));
     assert_eq!(unready.len(), 6, "each pod once: {unready:?}");
-    assert!(unready.iter().all(|at| *at > ACTION_START_S + 6.0), "not before a kubelet says so: {unready:?}");
+    assert!(unready.iter().all(|at| *at > EXPERIMENT_START_SECS + 6.0), "not before a kubelet says so: {unready:?}");
 }
 
 #[test]

@@ -10,7 +10,7 @@ use rollproof::world::ids::NodeId;
 use crate::common::{finished, load, parse};
 
 /// Six workloads on twelve nodes, whose pods exit immediately on SIGTERM.
-fn abrupt_exit_cluster(strategy: &str) -> Scenario {
+fn scenario_with_pods_exiting_on_sigterm(strategy: &str) -> Scenario {
     let apps = ["api", "cart", "postgres", "queue", "search", "web"].map(|name| {
         format!(
             "[app.{name}]\nreplicas = 4\ncpu = 300\non_sigterm = \"exit\"\n\
@@ -29,7 +29,7 @@ fn abrupt_exit_cluster(strategy: &str) -> Scenario {
 
 /// For a causal chain (indices into `trace`), returns the node whose upgrade step starts it and the node of its first
 /// terminated pod.
-fn chain_origin_nodes(trace: &Trace, chain: &[usize]) -> (Option<NodeId>, Option<NodeId>) {
+fn causal_chain_origin_nodes(trace: &Trace, chain: &[usize]) -> (Option<NodeId>, Option<NodeId>) {
     let facts = || chain.iter().map(|place| trace.records[*place].fact);
     let step = match facts().next() {
         Some(Fact::StepBegan { unit: UpgradeUnit::Node(node), .. }) => Some(node),
@@ -46,14 +46,14 @@ fn chain_origin_nodes(trace: &Trace, chain: &[usize]) -> (Option<NodeId>, Option
 #[test]
 fn causal_chain_of_a_pod_starts_at_its_own_nodes_upgrade_step() {
     for strategy in ["eks-managed", "kops"] {
-        let run = finished(&abrupt_exit_cluster(strategy), 1, true);
+        let run = finished(&scenario_with_pods_exiting_on_sigterm(strategy), 1, true);
         let trace = run.trace.as_ref().expect("it was asked for");
         let is_hit = |fact: &Fact| matches!(fact, Fact::Exposed { pod: Some(_), loss: LossCause::Refused, .. });
         let hit = trace.records.iter().enumerate().filter(|(_, record)| is_hit(&record.fact));
         let chains: Vec<Vec<usize>> = hit.map(|(place, _)| causal_chain_indices(trace, place)).collect();
         assert!(chains.len() > 20, "{strategy}: {}", chains.len());
         for chain in &chains {
-            let (step, host) = chain_origin_nodes(trace, chain);
+            let (step, host) = causal_chain_origin_nodes(trace, chain);
             let told: Vec<Fact> = chain.iter().map(|place| trace.records[*place].fact).collect();
             assert!(step.is_some() && step == host, "{strategy}: {told:?}");
         }
@@ -61,7 +61,7 @@ fn causal_chain_of_a_pod_starts_at_its_own_nodes_upgrade_step() {
 }
 
 /// Returns the report's explanation of why a fault puts requests at risk in an example scenario.
-fn explain_time_at_risk(scenario: &str, fault: &str) -> String {
+fn explain_request_loss_risk(scenario: &str, fault: &str) -> String {
     let run = finished(&load(scenario, &[&format!("fault=[{{ {fault} }}]")]), 1, true);
     let reason = run.outcome.reasons.iter().find(|reason| reason.law == "no-exposure").expect("users are exposed");
     explain::reason(&run, reason).join("\n")
@@ -79,7 +79,7 @@ fn explanation_names_the_components_that_were_unavailable() {
         ("node-power-off", "master-1", "node-power-off at master-1", "kube-proxy on clients-1 lost access"),
     ] {
         let fault = format!("kind = '{kind}', target = '{target}', at = 'master-1:detaching', offset = '4s999ms'");
-        let told = explain_time_at_risk("book-ch18", &fault);
+        let told = explain_request_loss_risk("book-ch18", &fault);
         let meanwhile = told.split_once("during that period:").map_or("", |(_, meanwhile)| meanwhile);
         assert!(meanwhile.contains(why) && meanwhile.contains(who), "{told}");
         assert!(!meanwhile.contains("the kubelet on clients-1"), "who is cut off with it is no cause: {told}");
@@ -88,13 +88,13 @@ fn explanation_names_the_components_that_were_unavailable() {
 
 #[test]
 fn explanation_blames_no_component_if_all_were_available() {
-    let told = explain_time_at_risk("book-ch18", "kind = 'pod-crash', target = 'web-0', at = '10s'");
+    let told = explain_request_loss_risk("book-ch18", "kind = 'pod-crash', target = 'web-0', at = '10s'");
     assert!(told.contains("pod-crash") && !told.contains("during that period"), "{told}");
 }
 
 #[test]
 fn lost_api_access_is_traced_back_to_the_api_servers_etcd_member() {
-    let told = explain_time_at_risk("kcp-surge", "kind = 'orchestrator-crash', at = 'master-3:draining'");
+    let told = explain_request_loss_risk("kcp-surge", "kind = 'orchestrator-crash', at = 'master-3:draining'");
     assert!(
         told.split_once("lost access to the API server").is_some_and(|(before, _)| before.contains("etcd on master-3")),
         "{told}"

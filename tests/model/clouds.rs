@@ -46,7 +46,7 @@ fn a_local_traffic_policy_survives_eks_only_if_nodes_are_excluded_after_their_dr
 
 /// Source: aws/containers-roadmap issue 1560 reports 25 to 30 minutes.
 #[test]
-fn eks_updates_a_group_of_two_nodes_in_about_the_reported_time() {
+fn eks_updates_a_group_of_two_nodes_in_about_the_time_that_users_report() {
     let steps = run_scenario_toml(&scenario_toml("eks-managed", "count = 2, zones = 2", "app.web.replicas = 2"), &[])
         .upgrade
         .steps;
@@ -57,7 +57,7 @@ fn eks_updates_a_group_of_two_nodes_in_about_the_reported_time() {
 
 /// AKS can drain the next node before the evicted pod's replacement has pulled its image. Source: Azure/AKS issue 3055.
 #[test]
-fn a_soak_or_a_pdb_keeps_aks_from_outrunning_slow_image_pulls() {
+fn a_node_soak_time_or_a_pdb_keeps_aks_from_draining_faster_than_images_are_pulled() {
     let web = "limits.tail = '30m'\n[app.web]\nreplicas = 2\nimage_pull = '15m'\npre_stop = '10s'\n\
         on_sigterm = 'drain'\nreadiness.period = '10s'\ntraffic.users = { from = 'pool:clients', rps = 10 }";
     let text = scenario_toml("aks-rolling", "count = 2", web);

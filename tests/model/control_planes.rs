@@ -64,7 +64,7 @@ fn strategies_upgrade_three_minor_versions_within_the_skew_policy() {
 }
 
 #[test]
-fn listed_hops_must_include_every_minor_version() {
+fn listed_intermediate_versions_must_include_every_minor_version() {
     let load =
         |hops: &str| try_load("hops", &[&format!("strategy.hops={hops}")], None).map_err(|refused| refused.to_string());
     assert!(load(r#"["1.15.7", "1.16.9"]"#).is_ok());
@@ -126,7 +126,8 @@ fn run_with_slow_boot(strategy: &str, faults: &str) -> FinishedRun {
 
 /// A fault that makes kOps's cluster validation pass for eight seconds although the cluster is unhealthy. Tests replace
 /// `OFFSET` so that it covers the second validation attempt, 30 s after the wait that follows a node's termination.
-const FALSE_HEALTH_FAULT_TOML: &str = r#"[{ kind = "false-health", at = "master-1:soak", offset = "OFFSET" }]"#;
+const FALSELY_PASSING_VALIDATION_FAULT: &str =
+    r#"[{ kind = "false-health", at = "master-1:soak", offset = "OFFSET" }]"#;
 
 // Source: kops pkg/instancegroups at 1.9 and at HEAD; kops issues 4665, 5227, 8070, 9983.
 #[test]
@@ -149,10 +150,10 @@ fn failed_validation_stops_kops_before_the_second_control_plane_node() {
 
 #[test]
 fn false_positive_validation_breaks_quorum_only_in_kops_2018() {
-    let old = run_with_slow_boot("kops-2018", &FALSE_HEALTH_FAULT_TOML.replace("OFFSET", "5m26s"));
+    let old = run_with_slow_boot("kops-2018", &FALSELY_PASSING_VALIDATION_FAULT.replace("OFFSET", "5m26s"));
     assert!(stopped_control_plane_nodes(&old).starts_with(&[1, 2]), "{:?}", stopped_control_plane_nodes(&old));
     assert!(old.outcome.etcd.expect("it shows etcd").quorum_breaks > 0);
-    let new = run_with_slow_boot("kops", &FALSE_HEALTH_FAULT_TOML.replace("OFFSET", "41s"));
+    let new = run_with_slow_boot("kops", &FALSELY_PASSING_VALIDATION_FAULT.replace("OFFSET", "41s"));
     assert_eq!(new.outcome.etcd.expect("it shows etcd").quorum_breaks, 0);
     assert_eq!(new.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", new.outcome.upgrade.blocker);
 }

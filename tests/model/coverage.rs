@@ -15,7 +15,7 @@ const CONFIDENCE_LEVEL: f64 = 0.95;
 const MEAN_UPTIME_S: f64 = 3_000.0;
 const RUN_LENGTH_S: f64 = 720.0;
 /// The number of seeds for one confidence interval. A sequential test may stop before it has used them all.
-const MAX_SEEDS_PER_REPETITION: u64 = 100;
+const SEEDS_PER_CONFIDENCE_INTERVAL: u64 = 100;
 
 fn etcd_crash_scenario() -> Scenario {
     Scenario::builder("coverage")
@@ -34,9 +34,9 @@ fn true_failure_rate() -> f64 {
     1.0 - libm::exp(-RUN_LENGTH_S / MEAN_UPTIME_S)
 }
 
-/// Simulates the `repetition`-th block of `MAX_SEEDS_PER_REPETITION` seeds, and returns whether each run failed.
-fn failed_flag_per_seed(scenario: &Scenario, repetition: u64) -> Vec<bool> {
-    let seeds = repetition * MAX_SEEDS_PER_REPETITION + 1..=(repetition + 1) * MAX_SEEDS_PER_REPETITION;
+/// Simulates the `repetition`-th block of `SEEDS_PER_CONFIDENCE_INTERVAL` seeds, and returns whether each run failed.
+fn whether_each_seed_fails(scenario: &Scenario, repetition: u64) -> Vec<bool> {
+    let seeds = repetition * SEEDS_PER_CONFIDENCE_INTERVAL + 1..=(repetition + 1) * SEEDS_PER_CONFIDENCE_INTERVAL;
     let fails = |seed| {
         let outcome = scenario.run(seed).expect("it runs");
         assert!((outcome.sim_seconds - RUN_LENGTH_S).abs() < 1e-6, "{}", outcome.sim_seconds);
@@ -47,7 +47,7 @@ fn failed_flag_per_seed(scenario: &Scenario, repetition: u64) -> Vec<bool> {
 
 /// For one block of seeds: whether its confidence intervals contain the true failure rate, and whether its sequential
 /// tests decide wrongly.
-struct RepetitionResult {
+struct SeedBlockCoverage {
     /// Whether the Clopper-Pearson interval over all seeds of the block contains the true failure rate.
     fixed_interval_covers: bool,
     /// Whether the confidence sequence contains the true rate when each sequential test stops.
@@ -55,7 +55,7 @@ struct RepetitionResult {
     wrong_decisions: [bool; 2],
 }
 
-fn evaluate_repetition(failures: &[bool]) -> RepetitionResult {
+fn check_intervals_of_seed_block(failures: &[bool]) -> SeedBlockCoverage {
     let truth = true_failure_rate();
     let failed = failures.iter().filter(|failed| **failed).count() as u64;
     // Use two sequential tests, with bounds below and above the true failure rate. Each may decide wrongly with
@@ -75,8 +75,8 @@ fn evaluate_repetition(failures: &[bool]) -> RepetitionResult {
     };
     let [below, above] = tests.each_ref().map(stop);
     let sequence = |count| confidence_sequence(count, CONFIDENCE_LEVEL).contains(truth);
-    RepetitionResult {
-        fixed_interval_covers: clopper_pearson(failed, MAX_SEEDS_PER_REPETITION, CONFIDENCE_LEVEL).contains(truth),
+    SeedBlockCoverage {
+        fixed_interval_covers: clopper_pearson(failed, SEEDS_PER_CONFIDENCE_INTERVAL, CONFIDENCE_LEVEL).contains(truth),
         sequential_interval_covers: sequence(below.0) && sequence(above.0),
         wrong_decisions: [below.1 == Some(Decision::Below), above.1 == Some(Decision::Above)],
     }
@@ -84,13 +84,13 @@ fn evaluate_repetition(failures: &[bool]) -> RepetitionResult {
 
 /// Computes confidence intervals from `repetitions` blocks of seeds, and asserts that enough contain the true failure
 /// rate. Correct code fails this with a probability of at most 0.1%.
-fn assert_coverage(repetitions: u64) {
+fn assert_intervals_cover_true_rate(repetitions: u64) {
     let scenario = etcd_crash_scenario();
-    let all: Vec<RepetitionResult> = (0..repetitions)
+    let all: Vec<SeedBlockCoverage> = (0..repetitions)
         .into_par_iter()
-        .map(|number| evaluate_repetition(&failed_flag_per_seed(&scenario, number)))
+        .map(|number| check_intervals_of_seed_block(&whether_each_seed_fails(&scenario, number)))
         .collect();
-    let count = |which: &dyn Fn(&RepetitionResult) -> bool| all.iter().filter(|told| which(told)).count() as u64;
+    let count = |which: &dyn Fn(&SeedBlockCoverage) -> bool| all.iter().filter(|told| which(told)).count() as u64;
     let least = fewest_plausible(repetitions, CONFIDENCE_LEVEL, 0.001);
     let (fixed, stopped) = (count(&|told| told.fixed_interval_covers), count(&|told| told.sequential_interval_covers));
     let wrong = [0, 1].map(|side| count(&|told| told.wrong_decisions[side]));
@@ -101,7 +101,7 @@ fn assert_coverage(repetitions: u64) {
 
 #[test]
 fn intervals_have_nominal_coverage_over_1000_repetitions() {
-    assert_coverage(1_000);
+    assert_intervals_cover_true_rate(1_000);
 }
 
 #[test]
@@ -111,8 +111,8 @@ fn too_narrow_an_interval_fails_the_coverage_check() {
     let scenario = etcd_crash_scenario();
     let truth = true_failure_rate();
     let narrow = |number| {
-        let failed = failed_flag_per_seed(&scenario, number).iter().filter(|failed| **failed).count() as u64;
-        clopper_pearson(failed, MAX_SEEDS_PER_REPETITION, 0.5).contains(truth)
+        let failed = whether_each_seed_fails(&scenario, number).iter().filter(|failed| **failed).count() as u64;
+        clopper_pearson(failed, SEEDS_PER_CONFIDENCE_INTERVAL, 0.5).contains(truth)
     };
     let held = (0..60_u64).into_par_iter().filter(|number| narrow(*number)).count() as u64;
     assert!(held < fewest_plausible(60, CONFIDENCE_LEVEL, 0.001), "{held} of 60");

@@ -73,7 +73,7 @@ fn lost_requests(finished: &FinishedRun, loss: LossCause) -> u64 {
     finished.outcome.requests.by_cause.get(loss.name()).copied().unwrap_or_default()
 }
 
-fn rollout_table(name: &str, extra_toml: &str) -> String {
+fn rollout_toml_table(name: &str, extra_toml: &str) -> String {
     format!("[[rollout]]\napp = \"web\"\nat = \"2m\"\ntool = \"{name}\"\n{extra_toml}\n")
 }
 
@@ -94,7 +94,7 @@ fn never_ready_deployment_update_keeps_75_percent_of_replicas() {
 fn flagger_rolls_back_after_interval_times_threshold() {
     for (interval, threshold) in [(60, 1), (30, 3), (10, 2)] {
         let settings = format!("interval = \"{interval}s\"\nthreshold = {threshold}\nwindow = \"10s\"");
-        let finished = run_rollout(&rollout_table("flagger", &settings), HALF_OF_REQUESTS_FAIL_TOML);
+        let finished = run_rollout(&rollout_toml_table("flagger", &settings), HALF_OF_REQUESTS_FAIL_TOML);
         let weighted = time_of_stage(&finished, RolloutStage::Weighted).expect("it gets its first weight");
         let first_failed = weighted + Span::secs(interval);
         let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("it is rolled back");
@@ -117,7 +117,7 @@ fn argo_aborts_when_failed_measurements_exceed_the_limit() {
     for limit in [0, 1, 3] {
         let steps = "steps = \"weight 20, pause 1m, analysis, weight 60, pause 1m\"\nrouter = \"mesh\"";
         let more = format!("{steps}\ninterval = \"20s\"\ncount = 6\nfailure_limit = {limit}");
-        let finished = run_rollout(&rollout_table("argo-canary", &more), HALF_OF_REQUESTS_FAIL_TOML);
+        let finished = run_rollout(&rollout_toml_table("argo-canary", &more), HALF_OF_REQUESTS_FAIL_TOML);
         let weighted = time_of_stage(&finished, RolloutStage::Weighted).expect("it gets its first weight");
         let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("it aborts");
         let first = weighted + Span::mins(1);
@@ -132,7 +132,7 @@ fn argo_aborts_when_failed_measurements_exceed_the_limit() {
 fn an_argo_rollout_completes_if_its_analysis_stays_within_the_failure_limit() {
     let more = "steps = \"weight 20, pause 1m, analysis\"\nrouter = \"mesh\"\ninterval = \"20s\"\ncount = 3\n\
                 failure_limit = 3";
-    let finished = run_rollout(&rollout_table("argo-canary", more), HALF_OF_REQUESTS_FAIL_TOML);
+    let finished = run_rollout(&rollout_toml_table("argo-canary", more), HALF_OF_REQUESTS_FAIL_TOML);
     assert_eq!(canary_weights(&finished), [20, 100]);
     assert!(time_of_stage(&finished, RolloutStage::Completed).is_some());
 }
@@ -141,7 +141,7 @@ fn an_argo_rollout_completes_if_its_analysis_stays_within_the_failure_limit() {
 #[test]
 fn an_aborted_argo_canary_with_a_router_is_scaled_down_thirty_seconds_later() {
     let more = "steps = \"weight 20, pause 1m, analysis\"\nrouter = \"mesh\"";
-    let finished = run_rollout(&rollout_table("argo-canary", more), HALF_OF_REQUESTS_FAIL_TOML);
+    let finished = run_rollout(&rollout_toml_table("argo-canary", more), HALF_OF_REQUESTS_FAIL_TOML);
     let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("it aborts");
     let trace = finished.trace.as_ref().expect("it was asked for");
     let deleted = |record: &&rollproof::observe::trace::Record| {
@@ -158,7 +158,7 @@ fn an_aborted_argo_canary_with_a_router_is_scaled_down_thirty_seconds_later() {
 #[test]
 fn without_a_router_argo_sets_weights_by_pod_count_and_keeps_most_pods_ready() {
     let finished =
-        run_rollout(&rollout_table("argo-canary", "steps = \"weight 20, pause 1m, weight 50, pause 1m\""), "");
+        run_rollout(&rollout_toml_table("argo-canary", "steps = \"weight 20, pause 1m, weight 50, pause 1m\""), "");
     assert_eq!(canary_weights(&finished), [20, 50, 100]);
     assert!(time_of_stage(&finished, RolloutStage::Completed).is_some());
     assert!(finished.outcome.pods.min_ready["web"] >= 8, "{:?}", finished.outcome.pods.min_ready);
@@ -167,14 +167,14 @@ fn without_a_router_argo_sets_weights_by_pod_count_and_keeps_most_pods_ready() {
 
 #[test]
 fn an_argo_canary_that_is_never_ready_is_degraded_at_its_deadline_and_loses_nothing() {
-    let finished = run_rollout(&rollout_table("argo-canary", "router = \"mesh\""), NEVER_READY_VERSION_TOML);
+    let finished = run_rollout(&rollout_toml_table("argo-canary", "router = \"mesh\""), NEVER_READY_VERSION_TOML);
     let late = time_of_stage(&finished, RolloutStage::Late).expect("its deadline passes");
     let began = time_of_stage(&finished, RolloutStage::Began).expect("it begins");
     assert!(late.since(began) < Span::secs(602), "{:?}", late.since(began));
     assert_eq!((canary_weights(&finished), finished.outcome.requests.lost), (vec![], 0));
     assert_eq!(time_of_stage(&finished, RolloutStage::Aborted), None, "progressDeadlineAbort is false");
     let aborts = run_rollout(
-        &rollout_table("argo-canary", "router = \"mesh\"\nprogress_deadline_abort = true"),
+        &rollout_toml_table("argo-canary", "router = \"mesh\"\nprogress_deadline_abort = true"),
         NEVER_READY_VERSION_TOML,
     );
     assert!(time_of_stage(&aborts, RolloutStage::Aborted).is_some());
@@ -183,7 +183,7 @@ fn an_argo_canary_that_is_never_ready_is_degraded_at_its_deadline_and_loses_noth
 /// Source: flagger docs/gitbook/usage/how-it-works.md: fastest promotion interval x (maxWeight / stepWeight).
 #[test]
 fn flagger_promotes_a_healthy_version_after_one_interval_per_weight_step() {
-    let finished = run_rollout(&rollout_table("flagger", ""), "");
+    let finished = run_rollout(&rollout_toml_table("flagger", ""), "");
     let weighted = time_of_stage(&finished, RolloutStage::Weighted).expect("it gets its first weight");
     let promoted = time_of_stage(&finished, RolloutStage::Promoted).expect("it is promoted");
     assert_eq!(promoted.since(weighted), Span::mins(5));
@@ -194,7 +194,7 @@ fn flagger_promotes_a_healthy_version_after_one_interval_per_weight_step() {
 
 #[test]
 fn flagger_rolls_a_canary_that_is_never_ready_back_at_its_deadline() {
-    let finished = run_rollout(&rollout_table("flagger", ""), NEVER_READY_VERSION_TOML);
+    let finished = run_rollout(&rollout_toml_table("flagger", ""), NEVER_READY_VERSION_TOML);
     let began = time_of_stage(&finished, RolloutStage::Began).expect("it begins");
     let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("it is rolled back");
     let after = aborted.since(began);
@@ -211,7 +211,7 @@ fn analysis_interval_under_one_second_is_rejected() {
         ("argo-blue-green", "interval = \"20ms\"", "at least 1s"),
         ("service-switch", "interval = \"999ms\"", "at least 1s"),
     ] {
-        let refused = scenario::parse("delivery", &scenario_text(&rollout_table(name, more), ""), &[], None).err();
+        let refused = scenario::parse("delivery", &scenario_text(&rollout_toml_table(name, more), ""), &[], None).err();
         let refused = refused.unwrap_or_else(|| panic!("{name} takes {more}")).to_string();
         assert!(refused.contains(said), "{refused}");
     }
@@ -223,13 +223,13 @@ fn analysis_interval_under_one_second_is_rejected() {
 fn progress_deadline_is_reset_by_pauses_and_new_ready_pods() {
     let aborts = "progress_deadline = \"5m\"\nprogress_deadline_abort = true";
     let steps = "steps = \"weight 20, pause 12m, weight 60\"\nrouter = \"mesh\"";
-    let canary = run_rollout(&rollout_table("argo-canary", &format!("{steps}\n{aborts}")), "");
+    let canary = run_rollout(&rollout_toml_table("argo-canary", &format!("{steps}\n{aborts}")), "");
     assert_eq!(time_of_stage(&canary, RolloutStage::Aborted), None, "{:?}", canary.outcome.upgrade.remarks);
     assert!(time_of_stage(&canary, RolloutStage::Completed).is_some());
     // With this setting, the new pods become Ready over 90 s, but less than 30 s apart.
     let slow_start_up = "start_up = { uniform = [\"5s\", \"90s\"] }";
     let aborts = "progress_deadline = \"40s\"\nprogress_deadline_abort = true";
-    let switch = run_rollout(&rollout_table("argo-blue-green", aborts), slow_start_up);
+    let switch = run_rollout(&rollout_toml_table("argo-blue-green", aborts), slow_start_up);
     let (began, switched) =
         (time_of_stage(&switch, RolloutStage::Began), time_of_stage(&switch, RolloutStage::Weighted));
     let took = switched.expect("it is switched").since(began.expect("it begins"));
@@ -241,7 +241,7 @@ fn progress_deadline_is_reset_by_pauses_and_new_ready_pods() {
 fn abort_shifts_traffic_back_as_the_stable_replica_set_scales_up() {
     let steps = "steps = \"weight 80, pause 1m, analysis\"\nrouter = \"mesh\"\ndynamic_stable_scale = true";
     let finished = run_rollout(
-        &rollout_table("argo-canary", steps),
+        &rollout_toml_table("argo-canary", steps),
         &format!("{HALF_OF_REQUESTS_FAIL_TOML}\nstart_up = {{ uniform = [\"5s\", \"60s\"] }}"),
     );
     let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("it aborts");
@@ -276,7 +276,7 @@ fn a_version_that_was_rolled_back_has_no_pods_in_the_end() {
         ("argo-canary", deadline, NEVER_READY_VERSION_TOML),
         ("service-switch", "", HALF_OF_REQUESTS_FAIL_TOML),
     ] {
-        let finished = run_rollout(&rollout_table(name, more), app);
+        let finished = run_rollout(&rollout_toml_table(name, more), app);
         assert!(time_of_stage(&finished, RolloutStage::Aborted).is_some(), "{name} {more}");
         // Only the ten pods of the old version remain.
         assert_eq!(final_pod_count(&finished), 10, "{name} {more}: {:?}", rollout_stages(&finished));
@@ -286,7 +286,7 @@ fn a_version_that_was_rolled_back_has_no_pods_in_the_end() {
 #[test]
 fn flagger_stops_a_version_that_is_too_slow() {
     let slow = "latency = \"50ms\"\nflaw = { slower = 20 }";
-    let finished = run_rollout(&rollout_table("flagger", ""), slow);
+    let finished = run_rollout(&rollout_toml_table("flagger", ""), slow);
     assert!(time_of_stage(&finished, RolloutStage::Aborted).is_some());
     assert_eq!(canary_weights(&finished), [10]);
 }
@@ -294,7 +294,7 @@ fn flagger_stops_a_version_that_is_too_slow() {
 /// Source: argo-rollouts docs/features/bluegreen.md: the old ReplicaSet stays for scaleDownDelaySeconds, 30.
 #[test]
 fn a_blue_green_switch_moves_all_traffic_at_once_and_loses_no_requests() {
-    let finished = run_rollout(&rollout_table("argo-blue-green", ""), "");
+    let finished = run_rollout(&rollout_toml_table("argo-blue-green", ""), "");
     let switched = time_of_stage(&finished, RolloutStage::Weighted).expect("it is switched");
     let completed = time_of_stage(&finished, RolloutStage::Completed).expect("it completes");
     let kept = completed.since(switched);
@@ -304,7 +304,7 @@ fn a_blue_green_switch_moves_all_traffic_at_once_and_loses_no_requests() {
 
 #[test]
 fn service_is_switched_back_if_the_new_version_returns_errors() {
-    let finished = run_rollout(&rollout_table("service-switch", ""), HALF_OF_REQUESTS_FAIL_TOML);
+    let finished = run_rollout(&rollout_toml_table("service-switch", ""), HALF_OF_REQUESTS_FAIL_TOML);
     let switched = time_of_stage(&finished, RolloutStage::Weighted).expect("it is switched");
     let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("it is switched back");
     // The abort comes within one metric window of the switch.
@@ -317,14 +317,15 @@ fn service_is_switched_back_if_the_new_version_returns_errors() {
 
 #[test]
 fn unpromoted_blue_green_preview_gets_no_traffic() {
-    let finished = run_rollout(&rollout_table("argo-blue-green", "auto_promotion = false"), HALF_OF_REQUESTS_FAIL_TOML);
+    let finished =
+        run_rollout(&rollout_toml_table("argo-blue-green", "auto_promotion = false"), HALF_OF_REQUESTS_FAIL_TOML);
     assert_eq!((canary_weights(&finished), finished.outcome.requests.lost), (vec![], 0));
 }
 
 /// A canary rollout that overlaps with node drains must keep track of its ReplicaSets and not deadlock.
 #[test]
 fn canary_rollout_completes_during_a_node_upgrade() {
-    let text = rollout_table("flagger", "interval = \"30s\"");
+    let text = rollout_toml_table("flagger", "interval = \"30s\"");
     let mut upgrade = scenario::resolved(&rollout_scenario(&text, "")).to_owned();
     upgrade = upgrade.replace("to = \"1.30.2\"", "to = \"1.30.3\"");
     let scenario = parse("both", &upgrade, &["strategy={name = \"kops\"}"]);
@@ -333,10 +334,11 @@ fn canary_rollout_completes_during_a_node_upgrade() {
 }
 
 #[test]
-fn per_request_and_interval_modes_agree_on_server_errors() {
+fn aggregated_and_per_request_traffic_models_agree_on_server_errors() {
     let of = |mode: &str| {
         let text =
-            scenario::resolved(&rollout_scenario(&rollout_table("flagger", ""), HALF_OF_REQUESTS_FAIL_TOML)).to_owned();
+            scenario::resolved(&rollout_scenario(&rollout_toml_table("flagger", ""), HALF_OF_REQUESTS_FAIL_TOML))
+                .to_owned();
         let scenario = parse("mode", &text, &[&format!("app.web.traffic.users.mode=\"{mode}\"")]);
         let outcome = common::run(&scenario, 3);
         (outcome.requests.lost as f64, outcome.requests.expected_lost)

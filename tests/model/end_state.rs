@@ -15,7 +15,8 @@ node_pool = [{ name = "workers", count = 6 }, { name = "fixed", count = 1, upgra
 app.web = { replicas = 3, pdb = { max_unavailable = 1 } }
 "#;
 
-const CONTROL_PLANE_STAGE: &str = r#"{ groups = "masters", steps = ["terminate", { gate = ["control-plane"] }] }"#;
+const CONTROL_PLANE_UPGRADE_STAGE_TOML: &str =
+    r#"{ groups = "masters", steps = ["terminate", { gate = ["control-plane"] }] }"#;
 
 pub fn parse(strategy: &str, overrides: &[&str]) -> Result<Scenario, String> {
     let text = format!("{BASE_SCENARIO_TOML}strategy.name = \"{strategy}\"\n");
@@ -43,7 +44,7 @@ fn bad_image_fault_at_progress(percentage: &str) -> String {
 #[test]
 fn a_plan_that_leaves_nodes_outdated_fails_and_counts_them() {
     let canary = r#"{ groups = "workers", first = 1, steps = ["drain", "terminate", { gate = ["node-ready"] }] }"#;
-    let outcome = outcome("plan", &[&format!("strategy.stage=[{CONTROL_PLANE_STAGE}, {canary}]")]);
+    let outcome = outcome("plan", &[&format!("strategy.stage=[{CONTROL_PLANE_UPGRADE_STAGE_TOML}, {canary}]")]);
     assert_eq!((outcome.verdict, outcome.upgrade.result), (Verdict::Refuted, UpgradeResult::Failed));
     assert_eq!(outcome.upgrade.outdated_nodes, 5);
     let blocker = outcome.upgrade.blocker.as_deref().unwrap_or_default();
@@ -62,7 +63,7 @@ fn a_partly_upgraded_control_plane_fails_the_upgrade_but_an_untouched_one_does_n
 }
 
 #[test]
-fn settings_that_skip_workers_fail_but_tools_that_do_not_upgrade_are_exempt() {
+fn skipping_workers_fails_an_upgrade_unless_the_strategy_is_not_meant_to_upgrade() {
     let paused = outcome("openshift-mco", &["strategy.paused=true", "cluster.control_plane.replicas=3"]);
     assert_eq!((paused.upgrade.result, paused.upgrade.outdated_nodes), (UpgradeResult::Failed, 6));
     let rebooted = outcome("kured", &["strategy.period=1m"]).upgrade;
@@ -71,7 +72,7 @@ fn settings_that_skip_workers_fail_but_tools_that_do_not_upgrade_are_exempt() {
 }
 
 #[test]
-fn max_duration_refutes_exactly_the_upgrades_that_take_longer() {
+fn max_duration_fails_exactly_the_upgrades_that_take_longer() {
     let seconds = outcome("gke-surge", &[]).upgrade.seconds.ceil();
     let limited = |seconds: f64| outcome("gke-surge", &[&format!("objective.max_duration={seconds}s")]);
     assert_eq!(limited(seconds).verdict, Verdict::Holds);
@@ -168,7 +169,7 @@ fn unreached_fault_percentage_is_reported_and_zero_is_rejected() {
 }
 
 #[test]
-fn max_duration_price_and_fault_percentage_survive_resolving() {
+fn max_duration_price_and_fault_percentage_round_trip_through_the_resolved_toml() {
     let overrides =
         ["objective.max_duration=30h", "node_pool.workers.price_per_hour=0.5", &bad_image_fault_at_progress("50%")];
     let scenario = load("gke-blue-green", &overrides);

@@ -35,7 +35,7 @@ fn min_p_value(report: &FidelityReport, metric_name: &str) -> f64 {
 /// Multiplies every time and duration in a measured result by three. Counts are unchanged.
 fn triple_measured_durations(value: &mut Value, parent_key: &str) {
     /// The JSON keys in a measurement whose values are counts, not durations.
-    const COUNT_KEYS: [&str; 14] = [
+    const MEASUREMENT_KEYS_HOLDING_COUNTS: [&str; 14] = [
         "counts",
         "sent",
         "pods_drained",
@@ -52,13 +52,15 @@ fn triple_measured_durations(value: &mut Value, parent_key: &str) {
         "new_terms",
     ];
     match value {
-        Value::Number(number) if !COUNT_KEYS.contains(&parent_key) => {
+        Value::Number(number) if !MEASUREMENT_KEYS_HOLDING_COUNTS.contains(&parent_key) => {
             *value = serde_json::json!(number.as_f64().expect("a number") * 3.0);
         }
         Value::Array(items) => items.iter_mut().for_each(|item| triple_measured_durations(item, parent_key)),
         Value::Object(entries) => {
             let drained = entries.contains_key("retries429");
-            for (key, item) in entries.iter_mut().filter(|(key, _)| !COUNT_KEYS.contains(&key.as_str())) {
+            for (key, item) in
+                entries.iter_mut().filter(|(key, _)| !MEASUREMENT_KEYS_HOLDING_COUNTS.contains(&key.as_str()))
+            {
                 // Skip the other keys that hold no duration. `pods` holds a count only in the measurement of a drain.
                 if !(drained && key == "pods") && key != "endpoints" && key != "api_bad" {
                     triple_measured_durations(item, key);
@@ -70,7 +72,7 @@ fn triple_measured_durations(value: &mut Value, parent_key: &str) {
 }
 
 /// Swaps the measurements of two request outcomes, such as `refused` and `timeout`.
-fn swap_outcomes(line: &mut Measurement, one: &str, other: &str) {
+fn swap_measured_request_outcomes(line: &mut Measurement, one: &str, other: &str) {
     let Some(load) = line.result.get_mut("load").and_then(Value::as_object_mut) else { return };
     for part in ["counts", "first", "last"] {
         let Some(kinds) = load.get_mut(part).and_then(Value::as_object_mut) else { continue };
@@ -92,7 +94,7 @@ fn bundled_measurements_parse_and_cover_every_experiment() {
 }
 
 #[test]
-fn measured_failover_fits_and_tripled_times_are_rejected() {
+fn simulation_fits_measured_failover_times_but_not_those_times_tripled() {
     let measured = read_measurements(&["leasekill.jsonl"]);
     assert!(compare_with_measurements(measured.clone(), SEEDS_PER_CONFIGURATION, 2).fits);
     let mut late = measured;
@@ -124,14 +126,14 @@ fn measurements_with_tripled_times_fail_the_fidelity_check_in_every_experiment()
 fn swapped_loss_causes_are_rejected_by_the_affected_metrics() {
     let honest = compare_with_measurements(read_measurements(&["drainone.jsonl"]), 200, 0);
     let mut wrong = read_measurements(&["drainone.jsonl"]);
-    wrong.iter_mut().for_each(|line| swap_outcomes(line, "refused", "timeout"));
+    wrong.iter_mut().for_each(|line| swap_measured_request_outcomes(line, "refused", "timeout"));
     let wrong = compare_with_measurements(wrong, 200, 0);
     for name in ["refused", "black hole"] {
         let (before, after) = (min_p_value(&honest, name), min_p_value(&wrong, name));
         assert!(before > 1e-4 && after < 1e-6, "{name}: {before} before, {after} after");
     }
     let mut wrong = read_measurements(&["rollout.jsonl"]);
-    wrong.iter_mut().for_each(|line| swap_outcomes(line, "refused", "reset"));
+    wrong.iter_mut().for_each(|line| swap_measured_request_outcomes(line, "refused", "reset"));
     assert!(!compare_with_measurements(wrong, 200, 0).fits);
 }
 
@@ -162,7 +164,7 @@ fn synthetic_samples(width_factor: f64, count: usize) -> Vec<MetricSamples> {
 }
 
 #[test]
-fn too_wide_a_model_fails_coverage_and_if_extreme_every_metric() {
+fn too_wide_a_simulated_distribution_fails_the_coverage_check_and_if_extreme_each_metric() {
     let (true_model, wide, endless) = (
         test_metrics(&synthetic_samples(1.0, 20)),
         test_metrics(&synthetic_samples(2.5, 20)),
@@ -204,7 +206,7 @@ fn deviations_within_the_measurement_resolution_are_tolerated() {
 }
 
 #[test]
-fn busy_host_and_calibration_metrics_are_shown_but_not_compared() {
+fn metrics_measured_on_a_busy_host_or_used_for_calibration_are_shown_but_not_compared() {
     let mut samples = synthetic_samples(10.0, 2);
     samples[0].measured.iter_mut().for_each(|value| value.judged = false);
     samples[1].fitted = Some("a parameter");
@@ -241,7 +243,7 @@ fn rollout_params(prestop: u32, keepalive: bool, mode: &str) -> String {
 }
 
 #[test]
-fn simulation_uses_the_experiments_parameters() {
+fn simulation_uses_the_parameters_recorded_with_each_measurement() {
     let slow = r#"{"rps": 50, "secs": 20, "replicas": 4, "keepalive": false, "pdb": "maxUnavailable:25%"}"#;
     let [ok] = simulated_medians("rollout", slow, ["ok"]);
     assert!((900.0..=1000.0).contains(&ok), "{ok} of 1000");
@@ -350,7 +352,7 @@ mod page {
     use rollproof::report::{fidelity_plot, fidelity_text, json};
 
     /// A `rollproof fidelity` report of made-up values, so that it does not change with the simulator.
-    fn synthetic_report() -> FidelityReport {
+    fn synthetic_fidelity_report() -> FidelityReport {
         let mut samples = super::synthetic_samples(1.0, 3);
         samples[1].simulated.iter_mut().for_each(|value| *value = value.map(|value| value - 15.0));
         samples[2].measured.iter_mut().for_each(|value| value.judged = false);
@@ -383,11 +385,11 @@ mod page {
 
     #[test]
     fn fidelity_report_matches_its_snapshot() {
-        let page = fidelity_text::render(&synthetic_report(), false);
+        let page = fidelity_text::render(&synthetic_fidelity_report(), false);
         insta::assert_snapshot!(page);
-        let colored = fidelity_text::render(&synthetic_report(), true);
+        let colored = fidelity_text::render(&synthetic_fidelity_report(), true);
         assert!(colored.contains("\u{1b}[") && colored.len() > page.len());
-        let small = fidelity_text::render(&synthetic_report(), TerminalStyle { color: false, columns: 60 });
+        let small = fidelity_text::render(&synthetic_fidelity_report(), TerminalStyle { color: false, columns: 60 });
         assert!(small.lines().all(|line| line.chars().count() <= 60) && !small.contains('…'), "{small}");
     }
 

@@ -170,7 +170,7 @@ fn single_replica_workload_is_advised_a_second_replica_not_a_long_prestop_sleep(
 }
 
 #[test]
-fn workloads_that_must_not_run_twice_are_left_alone_and_the_obstacle_is_named() {
+fn advice_adds_no_replica_to_a_singleton_workload_and_says_why() {
     for (keys, obstacle) in [
         ("role = \"data-store\"", "a separate data store"),
         ("role = \"quorum-member\"", "three configured members"),
@@ -293,7 +293,7 @@ proptest! {
 }
 
 #[test]
-fn a_workloads_own_limit_accepts_its_outage_only_up_to_that_duration() {
+fn a_workloads_outage_limit_accepts_its_outage_only_up_to_that_duration() {
     let cache = |keys: &str| {
         workload_with_clients("cache", &format!("replicas = 1\nstart_up = \"20s\"\nreadiness = {{}}\n{keys}"))
     };

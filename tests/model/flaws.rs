@@ -77,7 +77,7 @@ fn run_proof(scenario: &Scenario, flaw: &PlantedFlaw) -> Proof {
 }
 
 #[test]
-fn every_planted_flaw_is_refuted_and_every_repaired_scenario_passes() {
+fn every_misconfigured_scenario_fails_and_its_repaired_version_passes() {
     for flaw in PLANTED_FLAWS {
         let proof = run_proof(&load_flaw_scenario(flaw.name), flaw);
         assert_eq!(proof.verdict, Verdict::Refuted, "{}: {}", flaw.name, proof.finding);
@@ -131,40 +131,40 @@ mod shrinking {
     /// Whether a misconfiguration shows without a fault, in a small scenario that runs in milliseconds.
     /// `metrics-drained` does not: with its autoscaler, load and metrics server, its scenario has 28 lines and runs a
     /// hundred times as long.
-    fn is_cheap_to_search(flaw: &PlantedFlaw) -> bool {
+    fn is_cheap_to_find_by_random_search(flaw: &PlantedFlaw) -> bool {
         flaw.fault_count == 0 && flaw.name != "metrics-drained"
     }
 
     /// A scenario key's path and its value, or `None` if the key is absent.
-    type KeyChange = (Vec<String>, Option<Value>);
+    type TomlKeyChange = (Vec<String>, Option<Value>);
 
-    fn leaf_values(table: &Table, path: &[String]) -> Vec<KeyChange> {
+    fn flatten_toml_table(table: &Table, path: &[String]) -> Vec<TomlKeyChange> {
         let within = |(key, value): (&String, &Value)| {
             let path = [path, std::slice::from_ref(key)].concat();
             match value {
-                Value::Table(table) => leaf_values(table, &path),
+                Value::Table(table) => flatten_toml_table(table, &path),
                 value => vec![(path, Some(value.clone()))],
             }
         };
         table.iter().flat_map(within).collect()
     }
 
-    fn diff_keys(from: &Table, to: &Table) -> Vec<KeyChange> {
-        let (old, new) = (leaf_values(from, &[]), leaf_values(to, &[]));
+    fn diff_keys(from: &Table, to: &Table) -> Vec<TomlKeyChange> {
+        let (old, new) = (flatten_toml_table(from, &[]), flatten_toml_table(to, &[]));
         let gone = old.iter().filter(|(path, _)| new.iter().all(|(other, _)| other != path));
-        let gone: Vec<KeyChange> = gone.map(|(path, _)| (path.clone(), None)).collect();
+        let gone: Vec<TomlKeyChange> = gone.map(|(path, _)| (path.clone(), None)).collect();
         let given = new.into_iter().filter(|leaf| !old.contains(leaf));
         given.chain(gone).filter(|(path, _)| path != &["name"] && path != &["about"]).collect()
     }
 
-    fn apply_change(table: &mut Table, path: &[String], value: Option<&Value>) {
+    fn set_or_remove_toml_key(table: &mut Table, path: &[String], value: Option<&Value>) {
         match (path, value) {
             ([key], Some(value)) => drop(table.insert(key.clone(), value.clone())),
             ([key], None) => drop(table.remove(key)),
             ([key, rest @ ..], _) => {
                 let inner = table.entry(key.clone()).or_insert_with(|| Value::Table(Table::new()));
                 let Value::Table(inner) = inner else { return };
-                apply_change(inner, rest, value);
+                set_or_remove_toml_key(inner, rest, value);
                 if value.is_none() && inner.is_empty() {
                     table.remove(key);
                 }
@@ -175,10 +175,10 @@ mod shrinking {
 
     fn scenario_with_key_changes<'l>(
         table: &Table,
-        changes: impl IntoIterator<Item = &'l KeyChange>,
+        changes: impl IntoIterator<Item = &'l TomlKeyChange>,
     ) -> Option<Scenario> {
         let mut table = table.clone();
-        changes.into_iter().for_each(|(path, value)| apply_change(&mut table, path, value.as_ref()));
+        changes.into_iter().for_each(|(path, value)| set_or_remove_toml_key(&mut table, path, value.as_ref()));
         crate::common::try_parse("near.toml", &table.to_string(), &[]).ok()
     }
 
@@ -188,7 +188,10 @@ mod shrinking {
 
     /// Generates valid mutations of the correct (`-repaired`) scenario for `flaw`. Each key change that introduces
     /// `flaw` is applied with probability 0.5, and each other one in `all_changes` with probability 0.05.
-    fn any_mutation_of_repaired(flaw: &PlantedFlaw, all_changes: &[KeyChange]) -> impl Strategy<Value = Case> + use<> {
+    fn any_mutation_of_repaired_scenario(
+        flaw: &PlantedFlaw,
+        all_changes: &[TomlKeyChange],
+    ) -> impl Strategy<Value = Case> + use<> {
         let repaired = scenario_table(&format!("{}-repaired", flaw.name));
         let own = diff_keys(&repaired, &scenario_table(flaw.name));
         let others = all_changes
@@ -196,7 +199,7 @@ mod shrinking {
             .filter(|leaf| !own.contains(leaf) && scenario_with_key_changes(&repaired, [*leaf]).is_some());
         let chances = own.iter().map(|_| 0.5).chain(others.clone().map(|_| 0.05));
         let which: Vec<_> = chances.map(proptest::bool::weighted).collect();
-        let leaves: Vec<KeyChange> = own.iter().chain(others).cloned().collect();
+        let leaves: Vec<TomlKeyChange> = own.iter().chain(others).cloned().collect();
         (which, seeds()).prop_filter_map("it is valid", move |(which, seed)| {
             let taken = leaves.iter().zip(which).filter(|(_, taken)| *taken).map(|(leaf, _)| leaf);
             scenario_with_key_changes(&repaired, taken).map(|scenario| Case { scenario, seed })
@@ -205,9 +208,9 @@ mod shrinking {
 
     /// Fails the property test if the generated scenario violates the invariant of `flaw`, but passes once the key
     /// changes in `repairs` are applied.
-    fn fail_if_repairs_fix_the_case(
+    fn fail_if_scenario_needs_the_repairs(
         flaw: &PlantedFlaw,
-        repairs: &[KeyChange],
+        repairs: &[TomlKeyChange],
         case: &Case,
     ) -> Result<(), TestCaseError> {
         let breaks = case.run().is_ok_and(|outcome| outcome.reasons.iter().any(|reason| reason.law == flaw.invariant));
@@ -223,19 +226,20 @@ mod shrinking {
     }
 
     #[test]
-    fn search_finds_each_flaw_and_shrinks_it_to_a_short_scenario() {
+    fn random_search_finds_each_misconfiguration_and_shrinks_it_to_a_short_scenario() {
         let of = |flaw: &PlantedFlaw| {
             diff_keys(&scenario_table(&format!("{}-repaired", flaw.name)), &scenario_table(flaw.name))
         };
-        let all: Vec<KeyChange> = PLANTED_FLAWS.iter().flat_map(of).collect();
-        for flaw in PLANTED_FLAWS.iter().filter(|flaw| is_cheap_to_search(flaw)) {
+        let all: Vec<TomlKeyChange> = PLANTED_FLAWS.iter().flat_map(of).collect();
+        for flaw in PLANTED_FLAWS.iter().filter(|flaw| is_cheap_to_find_by_random_search(flaw)) {
             let repairs = diff_keys(&scenario_table(flaw.name), &scenario_table(&format!("{}-repaired", flaw.name)));
             let search = Search::new(flaw.name)
                 .cases(PROPERTY_TEST_CASE_COUNT)
                 .folder(env!("CARGO_TARGET_TMPDIR"))
                 .fewest_keys();
-            let searched = search
-                .find(&any_mutation_of_repaired(flaw, &all), |case| fail_if_repairs_fix_the_case(flaw, &repairs, case));
+            let searched = search.find(&any_mutation_of_repaired_scenario(flaw, &all), |case| {
+                fail_if_scenario_needs_the_repairs(flaw, &repairs, case)
+            });
             let found = match searched {
                 Ok(drawn) => panic!("{}: not found in {drawn} cases", flaw.name),
                 Err(unsound) => unsound.found().unwrap_or_else(|| panic!("{}: no case was drawn", flaw.name)),

@@ -129,7 +129,7 @@ fn smallest_active_karpenter_disruption_budget_for_drift_applies() {
 }
 
 #[test]
-fn each_part_of_a_split_node_pool_gets_the_whole_budget() {
+fn each_part_of_a_split_node_pool_gets_the_whole_disruption_budget() {
     let nodes = ["a", "b", "c", "d"]
         .map(|name| node_yaml(name, &format!("{KARPENTER_NODE_POOL_LABEL}, large: {}", name < "c")))
         .concat();

@@ -125,7 +125,7 @@ fn ingress_retries_hide_refused_and_reset_connections() {
 
 /// Compares the mean loss over many seeds in interval mode and per-request mode with a z-test.
 #[test]
-fn interval_and_per_request_modes_agree_behind_an_ingress() {
+fn aggregated_and_per_request_traffic_models_agree_behind_an_ingress() {
     let group = "idempotent = false\nsteps = [{ at = \"4m\", rps = 0 }]";
     for (connections, seeds) in [("new", 12), ("kept-alive", 24)] {
         for rolled in ["web", "front"] {

@@ -250,7 +250,7 @@ fn stall_names_the_pdb_the_pending_pod_and_why_it_is_unschedulable() {
     assert!(blocker.contains("Pending: 0/") && blocker.contains("with insufficient cpu"), "{blocker}");
 }
 
-fn actor_table(name: &str, extra_toml: &str) -> String {
+fn background_controller_toml(name: &str, extra_toml: &str) -> String {
     format!("[[actor]]\nname = \"{name}\"\n{extra_toml}\n")
 }
 
@@ -268,7 +268,7 @@ fn cluster_autoscaler_removes_idle_surge_nodes_during_slow_drains() {
         scenario
     };
     let (alone, _) = run_traced(&sized(""), 1);
-    let (fought, _) = run_traced(&sized(&actor_table("cluster-autoscaler", "")), 1);
+    let (fought, _) = run_traced(&sized(&background_controller_toml("cluster-autoscaler", "")), 1);
     assert_eq!(alone.upgrade.result, UpgradeResult::Completed);
     // The original workers are numbered 1 to 3, so a higher number identifies a surge node.
     let is_surge_node = |label: &str| {
@@ -292,14 +292,14 @@ fn an_autoscaler_that_has_nothing_to_do_leaves_the_run_as_it_is() {
         spec.pools[workers].size = Some((3, 3));
         run_traced(&scenario, 1).0
     };
-    let (alone, with) = (with(""), with(&actor_table("cluster-autoscaler", "")));
+    let (alone, with) = (with(""), with(&background_controller_toml("cluster-autoscaler", "")));
     assert_eq!(alone.digest, with.digest);
     assert!(with.events < alone.events + 300, "{} {}", alone.events, with.events);
 }
 
 #[test]
 fn descheduler_adds_evictions_but_respects_the_pdb() {
-    let text = actor_table("descheduler", "interval = \"60s\"");
+    let text = background_controller_toml("descheduler", "interval = \"60s\"");
     let (alone, with) =
         (run_traced(&base_scenario("kops-1.15", ""), 2).0, run_traced(&base_scenario("kops-1.15", &text), 2).0);
     let asked = with.upgrade.remarks.iter().filter(|remark| remark.text.contains("requesting eviction"));
@@ -394,7 +394,7 @@ image_pull = \"20s\"
 ";
 
 /// When the node first became Ready, in seconds.
-fn ready_at(trace: &Trace, node: NodeId) -> Option<f64> {
+fn node_first_ready_secs(trace: &Trace, node: NodeId) -> Option<f64> {
     let ready = |fact| matches!(fact, Fact::NodeReadyIs { node: of, ready: NodeReady::True } if of == node);
     trace.records.iter().find(|record| ready(record.fact)).map(|record| record.at.secs_f64())
 }
@@ -415,7 +415,8 @@ fn a_new_node_is_ready_once_its_network_plugins_pod_has_started_there() {
     let workers = launched_workers(&trace);
     assert_eq!(workers.len(), 3);
     for node in workers {
-        let (ready, plugin) = (ready_at(&trace, node).expect("it joins"), started(node).expect("it has a plugin"));
+        let (ready, plugin) =
+            (node_first_ready_secs(&trace, node).expect("it joins"), started(node).expect("it has a plugin"));
         assert!((plugin..plugin + 1.0).contains(&ready), "{plugin} {ready}");
     }
 }
@@ -427,7 +428,8 @@ fn nodes_that_cannot_pull_the_cni_image_stay_not_ready_and_fail_the_upgrade() {
     let strike = fault_toml("registry-down", "at = \"workers-1:transition\"\nlasting = \"never\"");
     let (stops, trace) = run_traced(&base_scenario("kops", &format!("{CNI_DAEMON_SET}{strike}")), 1);
     assert_eq!(stops.upgrade.result, UpgradeResult::Failed, "{:?}", stops.upgrade);
-    let ready: Vec<bool> = launched_workers(&trace).iter().map(|node| ready_at(&trace, *node).is_some()).collect();
+    let ready: Vec<bool> =
+        launched_workers(&trace).iter().map(|node| node_first_ready_secs(&trace, *node).is_some()).collect();
     assert_eq!(
         ready,
         [true, false],
@@ -435,7 +437,7 @@ fn nodes_that_cannot_pull_the_cni_image_stay_not_ready_and_fail_the_upgrade() {
     );
     let (_, sound) = run_traced(&base_scenario("kops", &strike), 1);
     assert!(
-        launched_workers(&sound).iter().all(|node| ready_at(&sound, *node).is_some()),
+        launched_workers(&sound).iter().all(|node| node_first_ready_secs(&sound, *node).is_some()),
         "a plugin of the image needs no pull"
     );
 }
@@ -469,7 +471,10 @@ fn cni_outage_delays_new_sandboxes_but_not_running_pods() {
 #[test]
 fn spot_instance_stops_after_its_notice_and_is_drained_only_on_ec2() {
     let taken = |name: &str| {
-        let more = format!("[limits]\nhorizon = \"15m\"\n{}", actor_table(name, "first = \"5m\"\nevery = \"1h\""));
+        let more = format!(
+            "[limits]\nhorizon = \"15m\"\n{}",
+            background_controller_toml(name, "first = \"5m\"\nevery = \"1h\"")
+        );
         let (_, trace) = run_traced(&base_scenario("none", &more), 1);
         let stops = trace.records.iter().find(|record| matches!(record.fact, Fact::MachineStopping { .. }));
         let evicted = trace.records.iter().filter(|record| matches!(record.fact, Fact::Evicted { .. })).count();

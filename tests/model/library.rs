@@ -106,7 +106,7 @@ fn a_certificate_with_a_custom_invariant_needs_that_invariant() {
 }
 
 #[test]
-fn a_certificate_of_an_older_model_is_proved_again() {
+fn a_certificate_from_an_older_simulator_version_is_proved_again() {
     let json = std::fs::read_to_string(Path::new("tests/released/stuck-pdb.json")).expect("the fixture exists");
     let checked = CertificateFile::from_json(&json).expect("it parses").verify().expect("it runs");
     assert_eq!((checked.is_valid(), checked.method), (true, VerificationMethod::NewProof));
@@ -149,7 +149,7 @@ mod variations {
     use super::*;
 
     #[test]
-    fn every_variation_is_a_valid_scenario() {
+    fn every_generated_variation_of_imported_manifests_is_a_valid_scenario() {
         let imported = Scenario::from_manifests(&["scenarios/shop"], &ImportOptions::default()).expect("it is valid");
         let (generator, mut runner) = (variations(&imported), TestRunner::deterministic());
         let mut generate = || generator.new_tree(&mut runner).expect("a value").current().build().expect("it is valid");
@@ -158,7 +158,7 @@ mod variations {
     }
 
     #[test]
-    fn a_broken_invariant_shrinks_to_the_manifests_plus_one_change_and_replays() {
+    fn a_counterexample_shrinks_to_the_imported_manifests_plus_one_change_and_replays() {
         let invariant = || Invariant::always("two pods are ready", |state| state.ready("web") >= Some(2));
         let unchanged =
             web_scenario().to_builder().set("app.web.pre_stop=10s").law(invariant()).build().expect("it is valid");

@@ -129,7 +129,7 @@ fn anti_affinity_reaches_another_namespace_only_if_it_says_so() {
 }
 
 #[test]
-fn a_spread_constraint_that_selects_other_pods_does_not_limit_these() {
+fn a_spread_constraint_whose_selector_matches_other_pods_does_not_limit_its_own_pods() {
     let spread = |app: &str| {
         format!(
             "topologySpreadConstraints: [{{maxSkew: 1, minDomains: 3, topologyKey: topology.kubernetes.io/zone, \

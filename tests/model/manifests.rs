@@ -87,7 +87,7 @@ fn pool_key_accepts_a_name_or_a_list_and_round_trips() {
     assert_eq!(pools, [0, 1], "in the scenario's order");
     let one = |text| three_pool_scenario(text, &[]).spec;
     assert_eq!(one("[app.web]\npool = [\"gpu\"]\n"), one("[app.web]\npool = \"gpu\"\n"));
-    assert_reads_back(&several);
+    assert_round_trips_through_toml(&several);
     for (pool, said) in [
         ("[\"gpu\", \"worker\"]", "`app.web.pool[1]`: there is no node pool `worker`"),
         ("[\"gpu\", \"gpu\"]", "`gpu` is listed twice"),
@@ -199,7 +199,7 @@ fn bare_pods_stop_a_kubeadm_drain_without_force_but_not_kops() {
 /// Bare pods have no controller to roll them out, so an upgrade plan's `rollout` stage must fail for them instead of
 /// waiting forever.
 #[test]
-fn a_rollout_stage_fails_for_bare_pods() {
+fn a_rollout_step_in_an_upgrade_plan_fails_for_bare_pods() {
     let ended = run_upgrade(BARE_PODS_TOML, "name = \"plan\", stage = [{ rollout = \"tool\" }]").outcome.upgrade;
     let why = ended.blocker.unwrap_or_default();
     assert!(ended.result == UpgradeResult::Failed && why.contains("cannot roll out `tool`"), "{why}");
@@ -239,7 +239,7 @@ fn suggested_pdb_fits_the_workload_kind() {
 fn bare_pods_and_jobs_round_trip_and_reject_rollout_keys() {
     let apps =
         format!("{BARE_PODS_TOML}[app.batch]\nkind = \"Job\"\nlocal_data = true\npdb = {{ min_available = 1 }}\n");
-    assert_reads_back(&three_pool_scenario(&apps, &[]));
+    assert_round_trips_through_toml(&three_pool_scenario(&apps, &[]));
     for (key, said) in [
         ("restart_at = \"1m\"", "has no rolling restart"),
         ("hpa = { max = 3 }", "cannot be autoscaled"),
@@ -337,7 +337,7 @@ fn local_volume_round_trips_and_is_flagged_by_static_checks() {
             apps,
             &["cluster.version.to=\"1.29.5\"", &format!("strategy={{ name = \"{strategy}\" }}")],
         );
-        assert_reads_back(&scenario);
+        assert_round_trips_through_toml(&scenario);
         all(&scenario)
             .into_iter()
             .filter(|finding| finding.rule == "volume-on-one-node")
@@ -353,7 +353,7 @@ fn local_volume_round_trips_and_is_flagged_by_static_checks() {
 }
 
 /// Asserts that the resolved scenario parses to the same spec and conforms to the JSON Schema.
-fn assert_reads_back(scenario: &Scenario) {
+fn assert_round_trips_through_toml(scenario: &Scenario) {
     let text = resolved(scenario);
     let again = parse("again.toml", text, &[]);
     assert_eq!(again.spec, scenario.spec);

@@ -62,7 +62,7 @@ fn simulate(manifests: &str) -> Outcome {
     run(&imported_scenario(&manifest_files(manifests)), 1)
 }
 
-fn quorum_breaks(outcome: &Outcome) -> u64 {
+fn application_quorum_loss_count(outcome: &Outcome) -> u64 {
     assert!(!outcome.applications.is_empty(), "no replicated application was recognized");
     outcome.applications.values().map(|application| application.quorum_breaks).sum()
 }
@@ -111,16 +111,16 @@ fn a_postgres_primary_switches_over_when_its_node_is_cordoned() {
 #[test]
 fn brokers_that_are_ready_before_they_catch_up_lose_quorum_despite_their_pdb() {
     let early = simulate(&kafka_cluster_yaml(5, ""));
-    assert!(quorum_breaks(&early) > 0 && early.verdict == Verdict::Refuted);
+    assert!(application_quorum_loss_count(&early) > 0 && early.verdict == Verdict::Refuted);
     let late = simulate(&kafka_cluster_yaml(5, "readinessProbe: {initialDelaySeconds: 330}"));
-    assert_eq!((quorum_breaks(&late), late.upgrade.result), (0, UpgradeResult::Completed));
+    assert_eq!((application_quorum_loss_count(&late), late.upgrade.result), (0, UpgradeResult::Completed));
 }
 
 #[test]
 fn a_facts_file_entry_replaces_the_assumed_replica_catch_up_time() {
     let facts = "[workload.\"default/bus-main\".replication]\ncatch_up = \"1s\"\n";
     let files = manifest_files(&kafka_cluster_yaml(5, "")).with_facts("facts.toml", facts).expect("valid facts");
-    assert_eq!(quorum_breaks(&run(&imported_scenario(&files), 1)), 0);
+    assert_eq!(application_quorum_loss_count(&run(&imported_scenario(&files), 1)), 0);
 }
 
 #[test]
@@ -174,7 +174,7 @@ fn a_pdb_that_allows_evicting_two_of_three_members_breaks_quorum() {
     for image in ["quay.io/coreos/etcd", "zookeeper", "hashicorp/vault", "bitnami/redis-sentinel", "rabbitmq"] {
         let probe = "readinessProbe: {tcpSocket: {port: 80}, initialDelaySeconds: 120}";
         let members = nodes_yaml(3) + &workload_yaml("StatefulSet", "store", &format!("image: {image}, {probe}"));
-        let breaks = |limit| quorum_breaks(&simulate(&(members.clone() + &pdb_yaml("store", limit))));
+        let breaks = |limit| application_quorum_loss_count(&simulate(&(members.clone() + &pdb_yaml("store", limit))));
         assert!(breaks("minAvailable: 1") > 0, "{image}");
         assert_eq!(breaks("maxUnavailable: 1"), 0, "{image}");
     }
@@ -205,12 +205,16 @@ fn operators_that_wait_for_recovery_keep_the_quorum() {
         flow_style_manifest("rabbitmq.com/v1beta1", "RabbitmqCluster", "name: queue", "spec: {replicas: 3}"),
     ] {
         let outcome = simulate(&(nodes_yaml(4) + &resource));
-        assert_eq!((quorum_breaks(&outcome), outcome.upgrade.result), (0, UpgradeResult::Completed), "{resource}");
+        assert_eq!(
+            (application_quorum_loss_count(&outcome), outcome.upgrade.result),
+            (0, UpgradeResult::Completed),
+            "{resource}"
+        );
     }
 }
 
 #[test]
-fn every_shipped_profile_is_valid_and_names_its_sources() {
+fn every_builtin_application_profile_is_valid_and_names_its_sources() {
     let directory = crate::common::repository_root().join("src/import/profiles/shipped");
     for entry in std::fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
@@ -222,24 +226,26 @@ fn every_shipped_profile_is_valid_and_names_its_sources() {
     }
 }
 
-const LEDGER_PROFILE: &str = "schema = 1\nname = \"ledger\"\nproduct = \"Ledger\"\nsources = [\"its manual\"]\n\
+const CUSTOM_APPLICATION_PROFILE_TOML: &str = "schema = 1\nname = \"ledger\"\nproduct = \"Ledger\"\nsources = [\"its manual\"]\n\
                               [[workload]]\nmatch = { image = \"ledger\" }\n\
                               replication = { quorum = \"majority\", catch_up = \"10m\" }\n";
 
 #[test]
-fn a_users_profile_makes_a_workload_a_replicated_application() {
+fn a_user_defined_application_profile_gives_a_workload_a_quorum() {
     let manifests = nodes_yaml(3)
         + &workload_yaml("StatefulSet", "books", &format!("image: 'example.com/ledger:2', {READINESS_PROBE_YAML}"))
         + &pdb_yaml("books", "maxUnavailable: 1");
     assert!(simulate(&manifests).applications.is_empty());
-    let files = manifest_files(&manifests).with_profile("ledger.toml", LEDGER_PROFILE).expect("a valid profile");
-    assert!(quorum_breaks(&run(&imported_scenario(&files), 1)) > 0);
+    let files = manifest_files(&manifests)
+        .with_profile("ledger.toml", CUSTOM_APPLICATION_PROFILE_TOML)
+        .expect("a valid profile");
+    assert!(application_quorum_loss_count(&run(&imported_scenario(&files), 1)) > 0);
 }
 
 #[test]
-fn a_malformed_profile_is_refused_with_its_file_line_and_cause() {
-    let refused =
-        manifest_files(&nodes_yaml(1)).with_profile("ledger.toml", &LEDGER_PROFILE.replace("majority", "most"));
+fn a_malformed_application_profile_is_refused_with_its_file_line_and_cause() {
+    let refused = manifest_files(&nodes_yaml(1))
+        .with_profile("ledger.toml", &CUSTOM_APPLICATION_PROFILE_TOML.replace("majority", "most"));
     let message = refused.expect_err("it is refused").to_string();
     assert!(message.contains("ledger.toml:7") && message.contains("majority"), "{message}");
 }

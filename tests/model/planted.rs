@@ -78,7 +78,7 @@ fn web_table(toml: &str) -> &str {
 
 /// Fails the property test if the generated scenario has the misconfiguration `flaw`, violates an invariant, and passes
 /// once `flaw` is fixed.
-fn fail_if_flaw_alone_refutes(flaw: &PlantedFlaw, case: &Case) -> Result<(), TestCaseError> {
+fn fail_if_flaw_is_the_only_cause(flaw: &PlantedFlaw, case: &Case) -> Result<(), TestCaseError> {
     if !(flaw.is_present_in)(&case.toml()) || case.run()?.verdict != Verdict::Refuted {
         return Ok(());
     }
@@ -88,19 +88,19 @@ fn fail_if_flaw_alone_refutes(flaw: &PlantedFlaw, case: &Case) -> Result<(), Tes
     }
 }
 
-fn search_for_flaw(flaw: &PlantedFlaw) -> Box<FailingCase> {
+fn find_scenario_with_misconfiguration(flaw: &PlantedFlaw) -> Box<FailingCase> {
     let search =
         Search::new(flaw.name).cases(PROPERTY_TEST_CASE_COUNT).folder(env!("CARGO_TARGET_TMPDIR")).fewest_keys();
-    match search.find(&cases(), |case| fail_if_flaw_alone_refutes(flaw, case)) {
+    match search.find(&cases(), |case| fail_if_flaw_is_the_only_cause(flaw, case)) {
         Ok(drawn) => panic!("{}: not found in {drawn} cases", flaw.name),
         Err(unsound) => unsound.found().unwrap_or_else(|| panic!("{}: no case was drawn", flaw.name)),
     }
 }
 
 #[test]
-fn every_flaw_is_found_and_shrunk_to_a_short_scenario() {
+fn every_known_misconfiguration_is_found_and_shrunk_to_a_short_scenario() {
     for flaw in PLANTED_FLAWS {
-        let found = search_for_flaw(flaw);
+        let found = find_scenario_with_misconfiguration(flaw);
         println!("{}: case {}, seed {}\n{}", flaw.name, found.drawn, found.case.seed, found.case.toml());
         assert!(
             found.case.toml().lines().count() <= MAX_SHRUNK_SCENARIO_LINES,
@@ -108,13 +108,13 @@ fn every_flaw_is_found_and_shrunk_to_a_short_scenario() {
             flaw.name,
             found.case.toml()
         );
-        assert!(fail_if_flaw_alone_refutes(flaw, &found.case).is_err(), "{}:\n{}", flaw.name, found.case.toml());
+        assert!(fail_if_flaw_is_the_only_cause(flaw, &found.case).is_err(), "{}:\n{}", flaw.name, found.case.toml());
     }
 }
 
 #[test]
 fn a_counterexample_is_a_file_that_replays_by_the_command_that_is_printed() {
-    let found = search_for_flaw(&PlantedFlaw { name: "replayed", ..PLANTED_FLAWS[2] });
+    let found = find_scenario_with_misconfiguration(&PlantedFlaw { name: "replayed", ..PLANTED_FLAWS[2] });
     let file = found.file.clone().expect("it is written");
     let read = scenario::load(&file, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
     let (here, there) = (found.case.run().expect("it runs"), read.run(found.case.seed).expect("it runs"));
@@ -125,7 +125,10 @@ fn a_counterexample_is_a_file_that_replays_by_the_command_that_is_printed() {
 
 #[test]
 fn repeating_a_property_search_finds_the_same_counterexample() {
-    let (one, other) = (search_for_flaw(&PLANTED_FLAWS[0]), search_for_flaw(&PLANTED_FLAWS[0]));
+    let (one, other) = (
+        find_scenario_with_misconfiguration(&PLANTED_FLAWS[0]),
+        find_scenario_with_misconfiguration(&PLANTED_FLAWS[0]),
+    );
     assert_eq!((one.drawn, one.case.seed, one.case.toml()), (other.drawn, other.case.seed, other.case.toml()));
 }
 
@@ -141,7 +144,7 @@ fn a_property_that_holds_passes_all_its_cases() {
 }
 
 #[test]
-fn shrinking_keeps_only_the_fault_that_breaks_quorum() {
+fn shrinking_a_counterexample_keeps_only_the_fault_that_breaks_quorum() {
     let search =
         Search::new("under-faults").cases(PROPERTY_TEST_CASE_COUNT).folder(env!("CARGO_TARGET_TMPDIR")).fewest_keys();
     // With three control-plane nodes, etcd loses quorum if one member stops while another is being replaced.

@@ -51,7 +51,7 @@ fn rebalancing_without_a_drain_is_named_as_the_cause_of_the_loss() {
 }
 
 #[test]
-fn rebalancing_waits_for_a_blocking_pdb_only_until_its_limit() {
+fn zone_rebalancing_waits_for_a_blocking_pdb_only_until_its_drain_timeout() {
     let more = ["strategy.max_unavailable=7", "app.web.pdb.max_unavailable=0", "strategy.eviction_limit=1h"];
     let outcome = outcome("eks-managed", &concat_overrides(&UNEVEN_ZONE_OVERRIDES, &more));
     assert!(

@@ -26,7 +26,7 @@ fn parse_error(strategy: &str, pool_settings: &str) -> String {
 }
 
 #[test]
-fn a_setting_applies_to_its_pool_only_and_survives_resolving() {
+fn a_per_pool_setting_applies_to_that_pool_only_and_round_trips_through_toml() {
     for name in ["kops", "eks-managed", "cluster-api"] {
         let (name, fast) = (format!("name = \"{name}\""), "max_unavailable = 3");
         let one = try_parse_scenario(&name, &format!("strategy.{fast}")).expect("it is valid");

@@ -4,7 +4,7 @@
 use rollproof::fidelity::public::{PUBLIC, PublishedVariant, RunFigures};
 
 #[test]
-fn case_names_are_unique_and_every_case_is_fully_described() {
+fn published_incidents_have_unique_names_and_full_descriptions() {
     for (index, case) in PUBLIC.iter().enumerate() {
         assert!(PUBLIC[..index].iter().all(|other| other.name != case.name), "{}", case.name);
         for text in [case.about, case.expected, case.source] {
@@ -15,7 +15,7 @@ fn case_names_are_unique_and_every_case_is_fully_described() {
 }
 
 #[test]
-fn every_scenario_variant_of_a_published_report_loads() {
+fn every_scenario_that_reproduces_a_published_incident_loads() {
     for case in PUBLIC {
         for variant in case.variants {
             let loaded = case.load(variant);
@@ -31,7 +31,7 @@ fn every_scenario_variant_of_a_published_report_loads() {
 }
 
 #[test]
-fn no_published_report_is_matched_by_runs_in_which_nothing_happened() {
+fn no_published_incident_is_matched_by_runs_in_which_nothing_happened() {
     for case in PUBLIC {
         let idle = |variant: &PublishedVariant| RunFigures { variant: variant.name, runs: vec![vec![0.0; 8]; 4] };
         let samples: Vec<RunFigures> = case.variants.iter().map(idle).collect();

@@ -2,12 +2,12 @@
 
 use rollproof::fidelity::public::{PUBLIC, PublishedCase, PublishedComparison};
 
-fn find_public_case(name: &str) -> &'static PublishedCase {
+fn find_published_incident(name: &str) -> &'static PublishedCase {
     PUBLIC.iter().find(|case| case.name == name).unwrap_or_else(|| panic!("no case is called {name}"))
 }
 
-fn run_case(name: &str, seeds: u64) -> PublishedComparison {
-    match find_public_case(name).run(seeds) {
+fn simulate_published_incident(name: &str, seeds: u64) -> PublishedComparison {
+    match find_published_incident(name).run(seeds) {
         Ok(judged) => judged,
         Err(error) => panic!("{name}: {error}"),
     }
@@ -15,7 +15,7 @@ fn run_case(name: &str, seeds: u64) -> PublishedComparison {
 
 #[track_caller]
 fn assert_matches_public_report(name: &str, seeds: u64) {
-    let PublishedComparison { simulated, fits, why } = run_case(name, seeds);
+    let PublishedComparison { simulated, fits, why } = simulate_published_incident(name, seeds);
     assert!(fits, "{name}: {simulated}; asked: {why}");
 }
 
@@ -89,6 +89,6 @@ fn partition_flaps_nodes_only_with_a_long_lease_and_a_short_grace_period() {
 /// unknown reason.
 #[test]
 fn a_drain_without_a_hook_loses_requests_while_endpoints_propagate() {
-    let judged = run_case("drain-no-prestop", 8);
+    let judged = simulate_published_incident("drain-no-prestop", 8);
     assert!(judged.fits, "{}", judged.simulated);
 }

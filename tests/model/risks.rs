@@ -27,7 +27,7 @@ fn run_proof(scenario: &Scenario, request: &ProveOptions) -> Proof {
 }
 
 #[test]
-fn a_node_failure_during_a_leader_failover_is_a_residual_risk_unless_limits_are_strict() {
+fn a_node_failure_during_a_leader_failover_is_tolerated_unless_limits_are_strict() {
     let (plan, ask) = (fault_tolerant_scenario("kubeadm", &[]), proof_request_for_fault_kind("node-power-off"));
     let proof = run_proof(&plan, &ask);
     assert_eq!((proof.verdict, proof.risks.flaws.len()), (Verdict::Holds, 0), "{:#?}", proof.risks.flaws);
@@ -48,7 +48,7 @@ fn a_node_failure_during_a_leader_failover_is_a_residual_risk_unless_limits_are_
 }
 
 #[test]
-fn one_pod_crash_refutes_two_replicas_and_a_third_is_the_tested_fix() {
+fn one_pod_crash_fails_a_two_replica_workload_and_a_third_replica_is_the_tested_fix() {
     let proof = run_proof(
         &fault_tolerant_scenario("kubeadm", &["app.web.replicas=2", "app.web.pre_stop='5s'"]),
         &proof_request_for_fault_kind("pod-crash"),
@@ -67,7 +67,7 @@ fn one_pod_crash_refutes_two_replicas_and_a_third_is_the_tested_fix() {
 }
 
 #[test]
-fn loss_caused_by_a_drain_is_never_a_residual_risk_even_after_a_control_plane_surge() {
+fn loss_caused_by_a_drain_is_never_tolerated_even_after_a_control_plane_surge() {
     let proof = run_proof(
         &fault_tolerant_scenario("cluster-api", &["app.web.pre_stop='5s'"]),
         &proof_request_for_fault_kind("controller-manager-crash"),
@@ -77,7 +77,7 @@ fn loss_caused_by_a_drain_is_never_a_residual_risk_even_after_a_control_plane_su
 }
 
 #[test]
-fn an_api_outage_is_not_classified_as_a_residual_failover_risk() {
+fn an_api_outage_is_not_tolerated_as_an_unavoidable_leader_failover() {
     let scenario =
         fault_tolerant_scenario("kops", &["cluster.control_plane={replicas=1}", "objective.quorum_breaks='any'"]);
     let proof = run_proof(&scenario, &proof_request_for_fault_kind("memory-kill"));

@@ -74,7 +74,10 @@ fn event_times(pod_events_list: &[(f64, &str, &'static str, PodId)], event_kind:
     pod_events_list.iter().filter(|(_, _, of, _)| *of == event_kind).map(|(at, ..)| *at).collect()
 }
 
-fn pod_names<'s>(pod_events_list: &'s [(f64, &'s str, &'static str, PodId)], event_kind: &str) -> Vec<&'s str> {
+fn names_of_pods_with_event<'s>(
+    pod_events_list: &'s [(f64, &'s str, &'static str, PodId)],
+    event_kind: &str,
+) -> Vec<&'s str> {
     pod_events_list.iter().filter(|(_, _, of, _)| *of == event_kind).map(|(_, name, ..)| *name).collect()
 }
 
@@ -139,8 +142,8 @@ fn completed_rollout_does_not_exceed_its_progress_deadline() {
 fn stateful_set_updates_one_pod_at_a_time_from_the_highest_ordinal() {
     let finished = finished(&scenario_with_apps(DB_STATEFUL_SET_TOML, &["app.db.restart_at=\"1m\""]), 1, true);
     let story = pod_events(&finished, "db");
-    assert_eq!(pod_names(&story, "deleting"), ["db-2", "db-1", "db-0"]);
-    assert_eq!(pod_names(&story, "ready"), ["db-2", "db-1", "db-0"]);
+    assert_eq!(names_of_pods_with_event(&story, "deleting"), ["db-2", "db-1", "db-0"]);
+    assert_eq!(names_of_pods_with_event(&story, "ready"), ["db-2", "db-1", "db-0"]);
     for (deleting, ready) in event_times(&story, "deleting")[1..].iter().zip(event_times(&story, "ready")) {
         assert!(ready <= *deleting, "{story:?}");
     }
@@ -155,7 +158,7 @@ fn stateful_set_partition_keeps_lower_ordinals_unchanged() {
         1,
         true,
     );
-    assert_eq!(pod_names(&pod_events(&finished, "db"), "deleting"), ["db-2"]);
+    assert_eq!(names_of_pods_with_event(&pod_events(&finished, "db"), "deleting"), ["db-2"]);
 }
 
 /// Source: kubernetes `stateful_set_control.go`; Kubernetes documentation, "Forced rollback".
@@ -163,7 +166,7 @@ fn stateful_set_partition_keeps_lower_ordinals_unchanged() {
 fn a_stateful_set_whose_new_pod_never_gets_ready_stops_at_that_one() {
     let bad = ["app.db.restart_at=\"1m\"", "app.db.rollout.image=\"never-ready\""];
     let finished = finished(&scenario_with_apps(DB_STATEFUL_SET_TOML, &bad), 1, true);
-    assert_eq!(pod_names(&pod_events(&finished, "db"), "deleting"), ["db-2"]);
+    assert_eq!(names_of_pods_with_event(&pod_events(&finished, "db"), "deleting"), ["db-2"]);
     assert_eq!(min_ready_pods(&finished, "db"), 2);
 }
 
@@ -187,9 +190,9 @@ fn stateful_set_pod_on_a_lost_node_is_not_replaced_while_terminating() {
     let finished =
         finished(&scenario_with_apps(&format!("{DB_STATEFUL_SET_TOML}{fault}{WEB_DEPLOYMENT_TOML}"), &[]), 1, true);
     let db = pod_events(&finished, "db");
-    let lost = pod_names(&db, "deleting");
+    let lost = names_of_pods_with_event(&db, "deleting");
     assert_eq!(lost.len(), 1, "after the toleration: {db:?}");
-    assert!(!pod_names(&db, "created").contains(&lost[0]), "{db:?}");
+    assert!(!names_of_pods_with_event(&db, "created").contains(&lost[0]), "{db:?}");
     assert!(!event_times(&pod_events(&finished, "web"), "created").is_empty(), "a Deployment's pods are replaced");
     assert!(finished.outcome.reasons.iter().all(|reason| reason.law != "identity"));
 }
@@ -228,7 +231,7 @@ fn a_daemon_sets_pods_die_with_their_nodes_and_new_nodes_get_their_own() {
     let finished =
         finished(&scenario_with_apps(&format!("{AGENT_DAEMON_SET_TOML}{WEB_DEPLOYMENT_TOML}"), &roll), 1, true);
     assert_eq!(finished.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", finished.outcome.upgrade.blocker);
-    assert_eq!(pod_names(&pod_events(&finished, "agent"), "created").len(), 3);
+    assert_eq!(names_of_pods_with_event(&pod_events(&finished, "agent"), "created").len(), 3);
     let trace = finished.trace.as_ref().expect("asked for");
     let launched = trace.records.iter().find_map(|record| match record.fact {
         Fact::MachineLaunched { node } => Some(node),
@@ -248,11 +251,11 @@ fn a_daemon_set_rolls_node_by_node_or_with_a_surge_without_a_gap() {
     let restart = "app.agent.restart_at=\"1m\"";
     let one = finished(&scenario_with_apps(AGENT_DAEMON_SET_TOML, &[restart]), 1, true);
     assert_eq!(min_ready_pods(&one, "agent"), 2);
-    assert_eq!(pod_names(&pod_events(&one, "agent"), "gone").len(), 3);
+    assert_eq!(names_of_pods_with_event(&pod_events(&one, "agent"), "gone").len(), 3);
     let surge = "app.agent.rollout={ max_surge = 1, max_unavailable = 0 }";
     let beside = finished(&scenario_with_apps(AGENT_DAEMON_SET_TOML, &[restart, surge]), 1, true);
     assert_eq!(min_ready_pods(&beside, "agent"), 3);
-    assert_eq!(pod_names(&pod_events(&beside, "agent"), "gone").len(), 3);
+    assert_eq!(names_of_pods_with_event(&pod_events(&beside, "agent"), "gone").len(), 3);
 }
 
 /// Source: kubernetes `update.go` rollingUpdate: a dead node's pod counts as unavailable, so maxUnavailable 1 allows no
@@ -266,8 +269,8 @@ fn one_dead_node_halts_a_daemon_sets_rollout() {
         true,
     );
     let story = pod_events(&finished, "agent");
-    assert_eq!(pod_names(&story, "deleting").len(), 1, "only the dead node's own: {story:?}");
-    assert_eq!(pod_names(&story, "created").len(), 0);
+    assert_eq!(names_of_pods_with_event(&story, "deleting").len(), 1, "only the dead node's own: {story:?}");
+    assert_eq!(names_of_pods_with_event(&story, "created").len(), 0);
 }
 
 /// Compares simulated drain times with times measured on GKE. Source: a published table with one run per case; see
@@ -319,7 +322,7 @@ readiness = { period = \"2s\" }
     let one = ["node_pool=[{ name = \"workers\", count = 3, zones = 3, cpu = 2000 }]", "app.shop.replicas=2"];
     let finished = finished(&scenario_with_apps(apps, &one), 1, true);
     let story = pod_events(&finished, "");
-    let victims = pod_names(&story, "preempted");
+    let victims = names_of_pods_with_event(&story, "preempted");
     assert_eq!(victims.len(), 1, "{story:?}");
     assert!(victims[0].starts_with("batch"), "the lowest: {victims:?}");
     let gone = story.iter().find(|(_, name, what, _)| *what == "gone" && *name == victims[0]).expect("it goes").0;
@@ -342,7 +345,10 @@ rollout = { max_surge = 1, max_unavailable = 0 }
     let full = ["node_pool=[{ name = \"workers\", count = 3, zones = 3, cpu = 2000 }]"];
     let finished = finished(&scenario_with_apps(apps, &full), 1, true);
     let story = pod_events(&finished, "shop");
-    assert!(pod_names(&story, "preempted").is_empty() && pod_names(&story, "gone").is_empty(), "{story:?}");
+    assert!(
+        names_of_pods_with_event(&story, "preempted").is_empty() && names_of_pods_with_event(&story, "gone").is_empty(),
+        "{story:?}"
+    );
     let laws: Vec<&str> = finished.outcome.reasons.iter().map(|reason| reason.law.as_str()).collect();
     assert_eq!(laws, ["rollout-progress"], "the surge pod finds no room");
 }
@@ -366,7 +372,11 @@ readiness = { period = \"2s\" }
     let good = finished(&scenario_with_apps(apps, &[scenario]), 1, true);
     assert_eq!(good.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", good.outcome.upgrade.blocker);
     let (proxies, dns) = (pod_events(&good, "proxy"), pod_events(&good, "dns"));
-    assert_eq!(pod_names(&proxies, "gone").len(), 7, "three masters, three workers, one of the clients'");
+    assert_eq!(
+        names_of_pods_with_event(&proxies, "gone").len(),
+        7,
+        "three masters, three workers, one of the clients'"
+    );
     assert!(event_times(&proxies, "gone").last() < event_times(&dns, "created").first(), "one after the other");
     let bad = run(&scenario_with_apps(apps, &[scenario, "app.dns.rollout.image=\"never-ready\""]), 1);
     assert_eq!(bad.upgrade.result, UpgradeResult::Failed, "{:?}", bad.upgrade.blocker);
@@ -410,7 +420,7 @@ fn stateful_set_pod_waits_for_volume_reattachment_only_on_a_new_node() {
     ];
     let moves = finished(&scenario_with_apps(DB_WITH_VOLUMES, &roll), 1, true);
     assert_eq!(moves.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", moves.outcome.upgrade.blocker);
-    assert_eq!(pod_names(&pod_events(&moves, "db"), "created").len(), 3);
+    assert_eq!(names_of_pods_with_event(&pod_events(&moves, "db"), "created").len(), 3);
     assert_eq!(min_ready_pods(&moves, "db"), 2);
 }
 
@@ -466,6 +476,6 @@ host_network = true
 restart_at = \"1m\"
 ";
     let finished = finished(&scenario_with_apps(&format!("{proxy}{WEB_DEPLOYMENT_TOML}"), &[]), 1, true);
-    assert_eq!(pod_names(&pod_events(&finished, "kube-proxy"), "gone").len(), 7);
+    assert_eq!(names_of_pods_with_event(&pod_events(&finished, "kube-proxy"), "gone").len(), 7);
     assert_eq!(finished.outcome.verdict, Verdict::Holds, "{:?}", finished.outcome.reasons);
 }

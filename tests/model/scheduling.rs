@@ -78,7 +78,7 @@ fn anti_affinity_also_repels_the_workload_that_it_selects() {
 }
 
 #[test]
-fn affinity_to_a_later_workload_is_satisfied_at_the_start_and_after_it_moves() {
+fn affinity_to_a_workload_defined_later_is_satisfied_at_the_start_and_after_it_moves() {
     let rule = "pod_affinity = [{ apps = ['zk'], topology = 'kubernetes.io/hostname' }]";
     let outcome = upgrade_outcome(&format!("{}[app.zk]\n", web_toml(2, rule)));
     assert!(outcome.existing_problems.is_empty(), "{:?}", outcome.existing_problems);
@@ -106,7 +106,7 @@ fn unmet_min_domains_limits_each_domain_to_max_skew() {
 }
 
 #[test]
-fn only_a_visible_control_plane_is_a_topology_domain() {
+fn control_plane_nodes_are_topology_domains_only_if_they_are_not_managed() {
     let apps = web_toml(4, "spread = 'hosts'");
     assert!(upgrade_outcome(&apps).existing_problems.is_empty());
     let visible = parse_scenario(&format!("{}{apps}", BASE_SCENARIO_TOML.replace("hidden = true", "hidden = false")));
@@ -194,7 +194,7 @@ fn the_resolved_scenario_keeps_nodes_pods_and_constraints() {
 }
 
 #[test]
-fn wrong_names_and_syntax_are_all_reported() {
+fn all_unknown_names_and_syntax_errors_in_scheduling_settings_are_reported() {
     let wrong = "pods = ['z']\ntolerations = 'db:Never'\nnode_selector = 'a b'\n\
                  pod_affinity = [{ apps = ['wep'], topology = 'rack' }]";
     let refused = scenario::parse("test.toml", &format!("{BASE_SCENARIO_TOML}{}", web_toml(1, wrong)), &[], None);

@@ -108,7 +108,7 @@ fn external_clients_lose_requests_to_terminated_nodes_behind_an_nlb() {
 }
 
 #[test]
-fn a_delay_longer_than_node_sync_and_lb_deregistration_protects_new_external_connections() {
+fn waiting_for_lb_deregistration_before_termination_protects_new_external_connections() {
     let quick = "{ preset = \"elb-classic\", next_tries = 0, on_deregistered = \"keep\" }";
     for (balancer, delay) in [(quick, "2m"), (quick, "5m"), ("\"nlb\"", "5m")] {
         let balancer = format!("app.web.load_balancer={balancer}");

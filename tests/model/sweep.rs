@@ -6,7 +6,7 @@ use crate::common::{load, run};
 
 /// Pairs of a built-in scenario and whether it must pass on every seed. No run of any scenario may fail the simulator's
 /// self-checks.
-const SCENARIOS_WITH_MUST_HOLD_FLAG: &[(&str, bool)] = &[
+const SCENARIOS_AND_WHETHER_THEY_MUST_PASS: &[(&str, bool)] = &[
     ("book-ch18", true),
     ("five-masters", true),
     ("fault-tolerant", true),
@@ -21,9 +21,9 @@ const SCENARIOS_WITH_MUST_HOLD_FLAG: &[(&str, bool)] = &[
 
 #[test]
 #[ignore = "takes minutes: .ci/soak sweeps"]
-fn no_seed_fails_a_self_check_or_refutes_a_safe_scenario() {
+fn no_seed_fails_a_self_check_or_violates_an_invariant_of_a_safe_scenario() {
     let seeds: u64 = std::env::var("SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(1_000);
-    for (name, holds) in SCENARIOS_WITH_MUST_HOLD_FLAG {
+    for (name, holds) in SCENARIOS_AND_WHETHER_THEY_MUST_PASS {
         let scenario = load(name, &[]);
         for seed in 1..=seeds {
             // `run` panics if a self-check fails.

@@ -13,21 +13,21 @@ fn terraform_resource_json(address: &str, values: Value) -> Value {
 }
 
 /// Returns the `values` of a Terraform state or plan, with all `resources` in a module nested two levels deep.
-fn nested_module_values(resources: &[Value]) -> Value {
+fn terraform_values_in_nested_module(resources: &[Value]) -> Value {
     json!({ "root_module": { "child_modules": [{ "child_modules": [{ "resources": resources }] }] } })
 }
 
 fn state_json(resources: &[Value]) -> Value {
-    json!({ "format_version": "1.0", "terraform_version": "1.9.0", "values": nested_module_values(resources) })
+    json!({ "format_version": "1.0", "terraform_version": "1.9.0", "values": terraform_values_in_nested_module(resources) })
 }
 
 fn plan_json(before: &[Value], after: &[Value]) -> Value {
-    json!({ "format_version": "1.2", "prior_state": state_json(before), "planned_values": nested_module_values(after) })
+    json!({ "format_version": "1.2", "prior_state": state_json(before), "planned_values": terraform_values_in_nested_module(after) })
 }
 
 /// Imports Terraform JSON. Returns the scenario's TOML and the `Debug` output of the whole import, or the `Debug`
 /// output of the error.
-fn import_text(text: &str) -> String {
+fn describe_terraform_import(text: &str) -> String {
     let files = match InputFiles::of_text("cluster.json", text) {
         Ok(files) => files,
         Err(error) => return format!("{error:?}"),
@@ -44,7 +44,7 @@ fn import_text(text: &str) -> String {
 }
 
 fn assert_imports(file: &Value, expected: &[&str]) -> String {
-    let output = import_text(&file.to_string());
+    let output = describe_terraform_import(&file.to_string());
     for line in expected {
         assert!(output.contains(line), "no `{line}` in {output}");
     }
@@ -145,7 +145,7 @@ fn sensitive_values_appear_in_no_output() {
             for damaged in
                 [&text[..text.len() - 3], &text.replace(&format!("\"{SENSITIVE_TEST_VALUE}\""), SENSITIVE_TEST_VALUE)]
             {
-                let output = import_text(damaged);
+                let output = describe_terraform_import(damaged);
                 assert!(output.contains("terraform show -json") && !output.contains("hunter2"), "{output}");
             }
         }
@@ -166,7 +166,7 @@ fn a_sensitive_setting_and_a_replaced_pool_are_reported_as_not_simulated() {
 }
 
 #[test]
-fn two_clusters_are_an_error_that_says_how_to_choose() {
+fn terraform_input_with_two_clusters_is_an_error_that_says_how_to_choose_one() {
     let other = terraform_resource_json("module.test.aws_eks_cluster.this", json!({ "name": "test" }));
     assert_imports(
         &state_json(&[&eks_resources("1.33")[..], &[other]].concat()),

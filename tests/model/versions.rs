@@ -299,7 +299,7 @@ fn prestop_hook_delays_only_a_native_sidecars_shutdown() {
 /// A gateway pod that fails its readiness probe while it shuts down loses requests under `externalTrafficPolicy:
 /// Local`. Source: Envoy Gateway issue 9210.
 #[test]
-fn failing_readiness_at_shutdown_loses_requests_with_local_policy() {
+fn failing_the_readiness_probe_at_shutdown_loses_requests_with_local_traffic_policy() {
     let rest = "[app.gateway]\nreplicas = 3\nspread = \"one-per-host\"\nreadiness = { period = \"5s\", failure_threshold = 1 }\n\
                 pre_stop = \"40s\"\ngrace = \"90s\"\non_sigterm = \"drain\"\nrollout = { max_surge = 0, max_unavailable = 1 }\n\
                 restart_at = \"1m\"\nservice = \"LoadBalancer\"\nunready_at_stop = RED\n\

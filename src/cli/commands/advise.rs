@@ -21,7 +21,7 @@ use crate::cli::storage::files::read_text;
 
 /// The number of simulation events to spend on testing suggested changes unless --seeds is given: a few seconds of CPU
 /// time.
-const DEFAULT_EVENT_BUDGET: u64 = 10_000_000;
+const DEFAULT_MAX_SIM_EVENTS_TO_TEST_FIXES: u64 = 10_000_000;
 /// Maximum number of workloads for which the patched manifests are simulated even without --patch. An estimate of what
 /// takes a few seconds.
 const MAX_WORKLOADS_TO_VERIFY_PATCH: usize = 50;
@@ -52,9 +52,9 @@ pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &m
     advise_options.faults = options.faults;
     match options.seeds {
         Some(seeds) => advise_options.seeds = seeds,
-        None => advise_options.events = Some(DEFAULT_EVENT_BUDGET),
+        None => advise_options.events = Some(DEFAULT_MAX_SIM_EVENTS_TO_TEST_FIXES),
     }
-    let advice = scenario.advise_with_exec_options(&advise_options, &mut exec_options)?;
+    let advice = scenario.advise_with_progress_and_cancel(&advise_options, &mut exec_options)?;
     let needs_patch = options.patch.is_some() || !advice.changes.is_empty();
     let patch =
         manifests.filter(|_| needs_patch).map(|it| patch::patch_from_advice(&advice, &scenario, it)).transpose()?;
@@ -121,14 +121,14 @@ fn write_patch_and_fixed_scenario(
         terminal.print_written_path(folder);
     }
     if let Some(file) = &options.apply {
-        init::create_file(file, &fixed_scenario_text(source, advice))?;
+        init::create_file(file, &scenario_toml_with_fixes_applied(source, advice))?;
         terminal.print_written_path(file);
     }
     Ok(())
 }
 
 /// The scenario's TOML with the suggested changes, keeping the layout of the original text.
-fn fixed_scenario_text(source: &ScenarioSource, advice: &Advice) -> String {
+fn scenario_toml_with_fixes_applied(source: &ScenarioSource, advice: &Advice) -> String {
     let original = match source {
         ScenarioSource::Manifests(manifests) => return fixed_scenario::of_import(&manifests.imported, advice),
         // Read the scenario's path a second time only if it is a regular file, because a pipe can be read only once.

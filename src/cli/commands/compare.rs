@@ -26,7 +26,7 @@ use crate::cli::storage::index;
 use crate::cli::storage::shard::{self, MergedShards, ResumableSearch, ShardMetadata};
 
 /// The subdirectory of a comparison's results that holds each variant's scenario file.
-const VARIANT_TOML_DIR: &str = "variants";
+const COMPARED_SCENARIOS_SUBDIR_NAME: &str = "variants";
 
 struct ScenarioAndVariants {
     base: Scenario,
@@ -41,7 +41,7 @@ pub(crate) fn run_compare_command(
     shards: Option<MergedShards<RunMetrics>>,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
-    let risk = risk_options(flags)?;
+    let risk = fault_risk_ranking_options_from_flags(flags)?;
     let ScenarioAndVariants { base, grid, variants } = match &shards {
         Some(shards) => variants_recorded_in_shards(shards)?,
         None => load_variants(flags, terminal)?,
@@ -59,15 +59,24 @@ pub(crate) fn run_compare_command(
         let simulate = |exec_options: &mut ExecOptions<'_>| run_shard(&variants, flags.seeds, part, exec_options);
         let runs = with_progress_bar(terminal, flags.jobs, &mut journal, simulate).map_err(search_error_to_failure)?;
         let scenarios = std::iter::once(&base).chain(variants.iter().map(|variant| &variant.plan)).collect_vec();
-        let metadata =
-            ShardMetadata { grid: Some(grid), ..ShardMetadata::new(part, reproduce_command(flags), &scenarios) };
+        let metadata = ShardMetadata {
+            grid: Some(grid),
+            ..ShardMetadata::new(part, command_line_to_rerun_comparison(flags), &scenarios)
+        };
         return shard::finish_shard(&folder?, &metadata, &format!("{runs} runs"), terminal);
     }
     let mut comparison = with_progress_bar(terminal, flags.jobs, &mut journal, |exec_options| {
-        base.compare_with_exec_options(&variants, &grid, flags.seeds, flags.confidence, risk.as_ref(), exec_options)
+        base.compare_with_progress_and_cancel(
+            &variants,
+            &grid,
+            flags.seeds,
+            flags.confidence,
+            risk.as_ref(),
+            exec_options,
+        )
     })?;
     comparison.settings.clone_from(&flags.input.overrides);
-    comparison.command = reproduce_command(flags);
+    comparison.command = command_line_to_rerun_comparison(flags);
     let written = journal.ensure_writes_succeeded().and(folder).and_then(|folder| {
         write_compare_reports(&folder, &comparison, flags)?;
         index::update_results_index(&flags.out)?;
@@ -83,7 +92,7 @@ pub(crate) fn run_compare_command(
 }
 
 /// The options for ranking variants by their risk under one injected fault, or `None` without `--faults 1`.
-fn risk_options(flags: &CompareArgs) -> Result<Option<RiskOptions>, Failure> {
+fn fault_risk_ranking_options_from_flags(flags: &CompareArgs) -> Result<Option<RiskOptions>, Failure> {
     let mut options = RiskOptions::default();
     if flags.faults == 0 {
         let help = "add --faults 1 to rank the variants by their risk under one fault";
@@ -121,7 +130,7 @@ fn comparison_identity_json(base: &Scenario, variants: &[Variant], flags: &Compa
     identity.to_string()
 }
 
-fn reproduce_command(flags: &CompareArgs) -> Vec<String> {
+fn command_line_to_rerun_comparison(flags: &CompareArgs) -> Vec<String> {
     let mut words = vec!["rollproof".to_owned(), "compare".to_owned()];
     words.extend(source::input_and_override_args(&flags.input));
     let mut option = |name: &str, value: String| {
@@ -156,8 +165,11 @@ fn load_variants(flags: &CompareArgs, terminal: &Terminal) -> Result<ScenarioAnd
     // Compare the `--runbook` files with each other. The exception is a single runbook with `--vary` and no
     // `--strategies`, which is used for all the compared scenarios.
     if !flags.strategies.is_empty() || base_args.runbook.len() > 1 || flags.vary.is_empty() {
-        request.runbooks =
-            base_args.runbook.drain(..).map(|path| runbook::read_file_or_builtin(&path)).collect::<Result<_, _>>()?;
+        request.runbooks = base_args
+            .runbook
+            .drain(..)
+            .map(|path| runbook::read_runbook_from_file_or_builtin(&path))
+            .collect::<Result<_, _>>()?;
         request.strategies.retain(|name| request.runbooks.is_empty() || name != RUNBOOK_STRATEGY.entry.name);
     }
     let base = source.scenario(&base_args).or_else(|failure| {
@@ -218,7 +230,7 @@ fn write_compare_reports(folder: &OutputDir, comparison: &Comparison, flags: &Co
     if let Some(pictures) = SweepCharts::of_comparison(comparison) {
         folder.write_chart("sweep", &pictures.svg()?, &pictures.png()?)?;
     }
-    let variants = OutputDir::create_subdir(folder.path(), VARIANT_TOML_DIR)?;
+    let variants = OutputDir::create_subdir(folder.path(), COMPARED_SCENARIOS_SUBDIR_NAME)?;
     for (index, row) in comparison.rows.iter().enumerate() {
         variants.write(&format!("{:02}-{}.toml", index + 1, scenario_slug(&row.label)), row.document.as_bytes())?;
     }

@@ -10,7 +10,7 @@ use super::{lab_start, lab_status};
 use crate::cli::args::{Args, LabAction, LabArgs, OutputFormat};
 use crate::cli::exit::{Exit, Failure, escaped_path, search_error_to_failure};
 use crate::cli::input::lab_folder;
-use crate::cli::input::student_dir::{self, ClaimedLabIdentity, LAB_HINT_COUNT_FILE};
+use crate::cli::input::student_dir::{self, ClaimedLabIdentity, HINTS_USED_COUNT_FILE_NAME};
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::OutputDir;
 
@@ -117,7 +117,7 @@ fn show_hint(
             json::render(&lab_json::hint((number, hint_count), hint.as_deref().unwrap_or_default()))
         }
     })?;
-    OutputDir::from_path_unchecked(dir).write(LAB_HINT_COUNT_FILE, format!("{number}\n").as_bytes())
+    OutputDir::from_path_unchecked(dir).write(HINTS_USED_COUNT_FILE_NAME, format!("{number}\n").as_bytes())
 }
 
 /// Tests the labs and prints their reference solutions. Exits 1 if any lab has a defect.

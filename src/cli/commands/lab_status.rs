@@ -48,7 +48,7 @@ pub(super) fn print_class_progress(
     lab_folder::ensure_distinct_lab_names(&labs)?;
     let submissions = find_student_submissions(dir)?;
     let bar = CountProgress::new("checking lab directories", terminal.shows_progress());
-    let mut grader = LabGrader::without_explanations(terminal.interrupt().flag());
+    let mut grader = LabGrader::new_pass_fail_only(terminal.interrupt().flag());
     let mut rows = Vec::new();
     for one in &submissions {
         rows.push(match one {
@@ -76,7 +76,8 @@ fn find_student_submissions(class_dir: &Path) -> Result<Vec<SubmissionSearchResu
         return Ok(vec![SubmissionSearchResult::LabDir(class_dir.to_owned())]);
     }
     let mut submissions = Vec::new();
-    for path in sorted_visible_paths(class_dir)?.into_iter().filter(|path| !is_results_or_teacher_folder(path)) {
+    for path in sorted_visible_paths(class_dir)?.into_iter().filter(|path| !should_skip_when_finding_student_dirs(path))
+    {
         let before = submissions.len();
         collect_submissions_under(&path, MAX_LAB_SEARCH_DEPTH, &mut BTreeSet::new(), &mut submissions);
         if submissions.len() == before && path.is_dir() {
@@ -113,7 +114,7 @@ fn collect_submissions_under(
         return submissions
             .push(SubmissionSearchResult::Ungradable(path.to_owned(), "this directory cannot be read".to_owned()));
     };
-    for inner in inside.iter().filter(|inner| !is_results_or_teacher_folder(inner)) {
+    for inner in inside.iter().filter(|inner| !should_skip_when_finding_student_dirs(inner)) {
         match depth_left.checked_sub(1) {
             Some(depth_left) => collect_submissions_under(inner, depth_left, visited, submissions),
             None if inner.is_dir() => {
@@ -125,7 +126,7 @@ fn collect_submissions_under(
 }
 
 /// Whether `path` holds results or a teacher's lab folder rather than a student's work.
-fn is_results_or_teacher_folder(path: &Path) -> bool {
+fn should_skip_when_finding_student_dirs(path: &Path) -> bool {
     (path.ends_with(RESULTS_DIR) || lab_folder::is_lab_folder(path)) && !looks_like_lab(path)
 }
 

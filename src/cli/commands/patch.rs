@@ -90,12 +90,12 @@ pub(crate) fn write_folder_atomically(folder: &Path, files: &[(String, String)])
 }
 
 fn command_words<const N: usize>(command_prefix: &str, paths: [&Path; N]) -> Vec<String> {
-    let paths = paths.into_iter().map(|path| path_safe_as_argument(path).to_string_lossy().into_owned());
+    let paths = paths.into_iter().map(|path| prefix_dot_slash_if_starts_with_dash(path).to_string_lossy().into_owned());
     command_prefix.split(' ').map(str::to_owned).chain(paths).collect_vec()
 }
 
 /// Prefixes `./` to a path that starts with `-`, so that programs do not parse the path as an option.
-fn path_safe_as_argument(path: &Path) -> PathBuf {
+fn prefix_dot_slash_if_starts_with_dash(path: &Path) -> PathBuf {
     if path.to_string_lossy().starts_with('-') { Path::new(".").join(path) } else { path.to_owned() }
 }
 
@@ -105,7 +105,7 @@ pub(crate) fn instructions_to_apply_patch(
     folder: &Path,
     scenario_args: &ScenarioArgs,
 ) -> Vec<PatchProcedure> {
-    let mut commands = patch.kubectl_commands(&path_safe_as_argument(folder));
+    let mut commands = patch.kubectl_commands(&prefix_dot_slash_if_starts_with_dash(folder));
     if commands.is_empty() {
         return Vec::new();
     }

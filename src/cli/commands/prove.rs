@@ -11,7 +11,8 @@ use rollproof::prove::certificate::CertificateFile;
 use rollproof::prove::risk::FailureRate;
 use rollproof::prove::search::SearchVersion;
 use rollproof::prove::{
-    ExecOptions, FaultSampleScreening, InjectionCoverage, Proof, ProveOptions, SearchFailure, SearchOptions, ask,
+    ExecOptions, InjectionCoverage, Proof, ProveOptions, SampleFaultsBeforeFullSearch, SearchFailure, SearchOptions,
+    ask,
 };
 use rollproof::report::formats::{self, RenderedResult, ResultOrigin};
 use rollproof::report::safe::escaped;
@@ -28,7 +29,7 @@ use crate::cli::exit::{Exit, Failure, unknown_name_help};
 use crate::cli::input::source::{self, load_scenario};
 use crate::cli::output::progress::StageProgress;
 use crate::cli::output::result;
-use crate::cli::output::stages::{ProofProgressTotals, RefutationNotifyingJournal};
+use crate::cli::output::stages::{JournalThatAnnouncesCounterexample, ProofProgressBarTotals};
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::{OutputDir, write_extra_formats};
 use crate::cli::storage::journal::{FileJournal, StoredRunBatch};
@@ -57,7 +58,8 @@ pub(crate) fn run_prove_command(
     // Search all faults instead of trying a sample first if `--full-search`, `--baseline` or `--shard` results are
     // used. A baseline must list every failure, and shards split a full search.
     let is_full_search = options.full_search || options.baseline.is_some() || merged_shards.is_some();
-    let screening = if is_full_search { FaultSampleScreening::Disabled } else { FaultSampleScreening::Allowed };
+    let screening =
+        if is_full_search { SampleFaultsBeforeFullSearch::Disabled } else { SampleFaultsBeforeFullSearch::Allowed };
     let search = ResumableSearch {
         command: "prove",
         request_key: &proof_identity_json(&scenario, &prove_options, search_mode_from_flags(options)),
@@ -116,13 +118,13 @@ fn write_result_dir(
     terminal: &Terminal,
 ) -> Result<Vec<String>, Failure> {
     folder.write("certificate.json", json::render(&CertificateFile::new(scenario, request, proof)).as_bytes())?;
-    let words = source::scenario_args_to_reproduce(&options.input, folder);
+    let words = source::scenario_args_for_rerun_command(&options.input, folder);
     let origin = ResultOrigin {
         path: &source::scenario_path_for_reports(&options.input, folder),
         command: &formats::reproduce(&prove_command_line(&words, options)),
     };
     write_extra_formats(folder, &options.write, RenderedResult::Proof(proof), origin)?;
-    let plain = Style { color: false, command: replay_command(folder, proof) };
+    let plain = Style { color: false, command: command_line_to_replay_counterexample(folder, proof) };
     write_proof_reports(folder, proof, &plain)?;
     index::update_results_index(&options.out)?;
     terminal.print_written_path(folder.path());
@@ -199,17 +201,17 @@ fn run_proof_search(
     scenario: &Scenario,
     request: &ProveOptions,
     options: &ProveArgs,
-    screening: FaultSampleScreening,
+    screening: SampleFaultsBeforeFullSearch,
     terminal: &Terminal,
     journal: &mut FileJournal<StoredRunBatch>,
 ) -> Result<Proof, Failure> {
     let progress = StageProgress::new(terminal.shows_progress());
-    let stages = ProofProgressTotals::for_proof(request);
+    let stages = ProofProgressBarTotals::for_proof(request);
     let on_progress = |stage_name: &str, done, total| {
-        let (stage_name, done, total) = stages.progress_with_expected_run_total(stage_name, done, total);
+        let (stage_name, done, total) = stages.adjust_progress_to_runs_needed(stage_name, done, total);
         progress.set_stage_progress(stage_name, done, total);
     };
-    let journal = &mut RefutationNotifyingJournal { journal, progress_bar: &progress };
+    let journal = &mut JournalThatAnnouncesCounterexample { journal, progress_bar: &progress };
     let (started_at, interrupt) = (Instant::now(), terminal.interrupt());
     let is_over_budget =
         || !interrupt.is_set() && options.time_budget.is_some_and(|budget| started_at.elapsed() >= budget);
@@ -228,7 +230,7 @@ fn run_proof_search(
         let mut exec_options =
             ExecOptions { jobs, progress: &on_progress, stop: &stop, over: &is_over_budget, journal };
         scenario
-            .prove_with_exec_options(request, search_mode_from_flags(options), screening, &mut exec_options)
+            .prove_with_progress_and_cancel(request, search_mode_from_flags(options), screening, &mut exec_options)
             .map_err(|error| match error {
                 SearchError::Failed(SearchFailure::Stopped) => {
                     Failure::Interrupted("progress is saved; run the same command again to resume the proof".to_owned())
@@ -239,7 +241,7 @@ fn run_proof_search(
 }
 
 /// The command that replays the counterexample. Empty if there is none.
-fn replay_command(folder: &OutputDir, proof: &Proof) -> Vec<String> {
+fn command_line_to_replay_counterexample(folder: &OutputDir, proof: &Proof) -> Vec<String> {
     let Some(found) = &proof.counterexample else { return Vec::new() };
     let file: &Path = &folder.path().join(COUNTEREXAMPLE_FILE);
     ["rollproof", "run", &file.to_string_lossy(), "--seed", &found.seed.to_string()].map(str::to_owned).to_vec()

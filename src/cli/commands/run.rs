@@ -52,7 +52,7 @@ pub(crate) fn simulate_and_report_one_seed(
     let stage = |what: &str, done, of| progress.set_stage(what, done, of);
     let run_options = sim::RunOptions { trace, progress: Some(&report), stop: Some(terminal.interrupt().flag()) };
     let mut finished = scenario
-        .run_with_observers(run.seed, run_options, &stage)
+        .run_with_options_and_progress(run.seed, run_options, &stage)
         .map_err(|error| single_run_error_to_failure(&error, run.seed))?;
     if finished.outcome.verdict == Verdict::Refuted {
         finished.outcome.next_command = advise::suggested_advise_command_line(&run.input);
@@ -83,7 +83,7 @@ fn write_result_dir(
     terminal: &Terminal,
 ) -> Result<Vec<String>, Failure> {
     let folder = OutputDir::create_for_run(&run.out, &scenario.name, &scenario.hash, run.seed)?;
-    let words = source::scenario_args_to_reproduce(&run.input, &folder);
+    let words = source::scenario_args_for_rerun_command(&run.input, &folder);
     let command = run_command_line(&words, run.seed);
     let origin =
         ResultOrigin { path: &source::scenario_path_for_reports(&run.input, &folder), command: &reproduce(&command) };
@@ -148,7 +148,7 @@ mod tests {
                 strict: false,
             };
             let folder = OutputDir::from_path_unchecked("out/x".as_ref());
-            run_command_line(&source::scenario_args_to_reproduce(&scenario_args, &folder), 7)
+            run_command_line(&source::scenario_args_for_rerun_command(&scenario_args, &folder), 7)
         };
         let start = ["rollproof", "run", "my plan.toml", "--set", "app.web.replicas=3", "--strategy", "kops"];
         assert_eq!(rerun_command_for("my plan.toml"), [&start[..], &["--seed", "7"]].concat());

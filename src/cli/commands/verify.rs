@@ -12,7 +12,7 @@ use serde_json::json;
 use crate::cli::args::{Args, OutputFormat, VerifyArgs};
 use crate::cli::exit::{Exit, Failure, search_error_to_failure};
 use crate::cli::output::progress::StageProgress;
-use crate::cli::output::stages::ProofProgressTotals;
+use crate::cli::output::stages::ProofProgressBarTotals;
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::read_text;
 
@@ -24,15 +24,15 @@ pub(crate) fn run_verify_command(args: &Args, options: &VerifyArgs, terminal: &m
     let (scenario, prove_options) =
         file.recorded_scenario_and_options(&Extensions::default()).map_err(|why| unusable(why.to_string()))?;
     let progress = StageProgress::new(terminal.shows_progress());
-    let stages = ProofProgressTotals::for_proof(&prove_options);
+    let stages = ProofProgressBarTotals::for_proof(&prove_options);
     let shown = |stage_name: &str, done, total| {
-        let (stage_name, done, total) = stages.progress_with_expected_run_total(stage_name, done, total);
+        let (stage_name, done, total) = stages.adjust_progress_to_runs_needed(stage_name, done, total);
         progress.set_stage_progress(stage_name, done, total);
     };
     let (jobs, stop) = (options.jobs.unwrap_or_default() as usize, terminal.interrupt().flag());
     let work = ExecOptions { jobs, progress: &shown, stop, over: &|| false, journal: &mut NoJournal };
     let checked = file
-        .verify_with_exec_options(&scenario, &prove_options, options.every as usize, &work)
+        .verify_with_progress_and_cancel(&scenario, &prove_options, options.every as usize, &work)
         .map_err(search_error_to_failure)?;
     drop(progress);
     let certificate = &file.certificate;

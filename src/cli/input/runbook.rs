@@ -8,7 +8,7 @@ use rollproof::scenario::{RunbookFile, shipped};
 use crate::cli::exit::Failure;
 
 /// Reads a runbook from a file or, if there is no such file, the built-in runbook of that name.
-pub(crate) fn read_file_or_builtin(path: &Path) -> Result<RunbookFile, Failure> {
+pub(crate) fn read_runbook_from_file_or_builtin(path: &Path) -> Result<RunbookFile, Failure> {
     let built_in = path.to_str().filter(|_| !path.is_file()).and_then(shipped::find_runbook);
     if let Some(runbook) = built_in {
         let name = format!("scenarios/runbooks/{}.sh", runbook.name);
@@ -28,7 +28,7 @@ pub(crate) fn read_file_or_builtin(path: &Path) -> Result<RunbookFile, Failure> 
 pub(crate) fn read_at_most_one_runbook(paths: &[std::path::PathBuf]) -> Result<Option<RunbookFile>, Failure> {
     match paths {
         [] => Ok(None),
-        [path] => read_file_or_builtin(path).map(Some),
+        [path] => read_runbook_from_file_or_builtin(path).map(Some),
         [..] => Err(Failure::with_help(
             "--runbook is given more than once",
             "only `rollproof compare` takes several runbooks",

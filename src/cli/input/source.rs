@@ -104,7 +104,7 @@ impl ScenarioSource {
         terminal: &Terminal,
     ) -> Result<ScenarioSource, Failure> {
         let options = Options { to: scenario_args.to.clone(), ..Options::default() };
-        let builtin_file = scenario_args.scenario.as_deref().and_then(path_of_same_named_builtin);
+        let builtin_file = scenario_args.scenario.as_deref().and_then(builtin_scenario_path_for_name);
         let with_hint = |failure: Failure| match (failure, &builtin_file) {
             (Failure::Input(text), Some(file)) => Failure::Input(format!("{text}\n  help: did you mean `{file}`?")),
             (failure, _) => failure,
@@ -194,7 +194,7 @@ impl ScenarioSource {
         }
         let name = path.to_string_lossy();
         let file = format!("{name}.toml");
-        let suggestion = if Path::new(&file).is_file() { Some(file) } else { path_of_same_named_builtin(path) };
+        let suggestion = if Path::new(&file).is_file() { Some(file) } else { builtin_scenario_path_for_name(path) };
         match suggestion.or_else(|| shipped::closest_name(&name).map(str::to_owned)) {
             Some(suggestion) => format!("  help: did you mean `{}`?\n", escaped(&suggestion)),
             None => "  help: run `rollproof list scenarios` to see the available scenarios\n".to_owned(),
@@ -204,7 +204,7 @@ impl ScenarioSource {
 
 /// Returns `scenarios/NAME.toml` if `path` is the NAME of a built-in scenario. That spelling selects the built-in
 /// scenario even if a directory called NAME exists.
-fn path_of_same_named_builtin(path: &Path) -> Option<String> {
+fn builtin_scenario_path_for_name(path: &Path) -> Option<String> {
     shipped::find(path.to_str()?).map(|builtin| format!("scenarios/{}.toml", builtin.name))
 }
 
@@ -244,7 +244,7 @@ fn file_contains_manifests(path: &Path) -> bool {
 pub(crate) const SAVED_SCENARIO_FILE: &str = "scenario.toml";
 
 /// The arguments that select this scenario in another command. Standard input is replaced by its copy in `folder`.
-pub(crate) fn scenario_args_to_reproduce(scenario_args: &ScenarioArgs, folder: &OutputDir) -> Vec<String> {
+pub(crate) fn scenario_args_for_rerun_command(scenario_args: &ScenarioArgs, folder: &OutputDir) -> Vec<String> {
     if reads_from_stdin(scenario_args) {
         return vec![folder.path().join(SAVED_SCENARIO_FILE).to_string_lossy().into_owned()];
     }

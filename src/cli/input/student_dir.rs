@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::lab_folder::{self, all_or_errors, file_name, path_error, read_lab_file, sorted_visible_paths};
 use crate::cli::exit::Failure;
 
-pub(crate) const LAB_HINT_COUNT_FILE: &str = ".hints";
+pub(crate) const HINTS_USED_COUNT_FILE_NAME: &str = ".hints";
 
 const RUN_LAB_START_HINT: &str = "run `rollproof lab start N DIR` to create the lab's missing files";
 
@@ -160,6 +160,7 @@ pub(crate) fn extra_manifests_and_scripts(dir: &Path, lab: &LabDefinition) -> Ve
 }
 
 pub(crate) fn hints_used(dir: &Path, lab: &LabDefinition) -> usize {
-    let count = read_lab_file(&dir.join(LAB_HINT_COUNT_FILE), "").ok().and_then(|count| count.trim().parse().ok());
+    let count =
+        read_lab_file(&dir.join(HINTS_USED_COUNT_FILE_NAME), "").ok().and_then(|count| count.trim().parse().ok());
     count.unwrap_or(0).min(lab.hints.len())
 }

@@ -8,18 +8,18 @@ use rollproof::statistics::sequential::{RateTest, TrialCounts};
 
 use super::progress::StageProgress;
 
-pub(crate) struct ProofProgressTotals {
+pub(crate) struct ProofProgressBarTotals {
     /// How many random seeds must pass before `rollproof prove` stops sampling. 0 means unknown, as with
     /// `--faults-per-hour`, where sampling continues after a failure.
     passing_runs_needed: u64,
 }
 
-impl ProofProgressTotals {
+impl ProofProgressBarTotals {
     /// Computes, by binary search, how many passing runs show that the failure rate is below `options.bound` with
     /// `options.confidence`.
-    pub(crate) fn for_proof(options: &ProveOptions) -> ProofProgressTotals {
+    pub(crate) fn for_proof(options: &ProveOptions) -> ProofProgressBarTotals {
         if options.faults_per_hour.is_some() {
-            return ProofProgressTotals { passing_runs_needed: 0 };
+            return ProofProgressBarTotals { passing_runs_needed: 0 };
         }
         let test = RateTest { bound: options.bound, risk: 1.0 - options.confidence };
         let (mut low, mut high) = (0, options.seeds);
@@ -30,11 +30,11 @@ impl ProofProgressTotals {
                 None => low = middle + 1,
             }
         }
-        ProofProgressTotals { passing_runs_needed: high }
+        ProofProgressBarTotals { passing_runs_needed: high }
     }
 
     /// Returns a progress update. While random seeds are sampled, its total is the run count needed for a verdict.
-    pub(crate) fn progress_with_expected_run_total<'w>(
+    pub(crate) fn adjust_progress_to_runs_needed<'w>(
         &self,
         stage_name: &'w str,
         done: u64,
@@ -51,12 +51,12 @@ impl ProofProgressTotals {
 
 /// Wraps the store of the runs that `rollproof prove` has completed. Shows a message below the progress bar as soon as
 /// a stored run refutes the scenario.
-pub(crate) struct RefutationNotifyingJournal<'a> {
+pub(crate) struct JournalThatAnnouncesCounterexample<'a> {
     pub(crate) journal: &'a mut dyn Journal,
     pub(crate) progress_bar: &'a StageProgress,
 }
 
-impl RefutationNotifyingJournal<'_> {
+impl JournalThatAnnouncesCounterexample<'_> {
     fn notify_if_refuted(&self, tally: &RunTotals) {
         if let Some(first) = &tally.first {
             self.progress_bar.show_message_below_bar_once(|| counterexample_notice(first));
@@ -64,7 +64,7 @@ impl RefutationNotifyingJournal<'_> {
     }
 }
 
-impl Journal for RefutationNotifyingJournal<'_> {
+impl Journal for JournalThatAnnouncesCounterexample<'_> {
     fn known(&self, batch: &str) -> Option<RunTotals> {
         let known = self.journal.known(batch);
         known.iter().for_each(|tally| self.notify_if_refuted(tally));
@@ -112,13 +112,13 @@ mod tests {
         let test = RateTest { bound: prove_options.bound, risk: 1.0 - prove_options.confidence };
         let needed =
             (0..90).find(|&runs| test.decide(TrialCounts { failed: 0, runs }).is_some()).expect("fewer seeds suffice");
-        let totals = ProofProgressTotals::for_proof(&prove_options);
+        let totals = ProofProgressBarTotals::for_proof(&prove_options);
         for done in 0..=90 {
             for name in ["random runs with 1 fault", "random runs with 2 faults", "random runs without faults"] {
-                assert_eq!(totals.progress_with_expected_run_total(name, done, 90), (name, done.min(needed), needed));
+                assert_eq!(totals.adjust_progress_to_runs_needed(name, done, 90), (name, done.min(needed), needed));
             }
             for name in ["injecting fault pairs", "injecting single faults"] {
-                assert_eq!(totals.progress_with_expected_run_total(name, done, 90), (name, done, 90));
+                assert_eq!(totals.adjust_progress_to_runs_needed(name, done, 90), (name, done, 90));
             }
         }
     }

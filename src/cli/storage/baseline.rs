@@ -18,7 +18,7 @@ use crate::cli::exit::{Exit, Failure};
 const ERROR_WRAP_COLUMNS: usize = 80;
 
 /// The report lines and exit code from checking or updating a baseline (a file of accepted proof results).
-pub(crate) struct BaselineOutcome {
+pub(crate) struct BaselineComparisonReport {
     pub(crate) lines: Vec<String>,
     pub(crate) exit: Exit,
 }
@@ -51,17 +51,17 @@ pub(crate) fn check_baseline_usable(
 ///
 /// # Errors
 /// If the file cannot be read, or its entry for this scenario was recorded with different options.
-pub(crate) fn compare_with_baseline(file: &Path, proof: &Proof) -> Result<BaselineOutcome, Failure> {
+pub(crate) fn compare_with_baseline(file: &Path, proof: &Proof) -> Result<BaselineComparisonReport, Failure> {
     let checked = read_baseline(file)?.check(proof).map_err(|error| unusable_baseline_error(file, &error))?;
     let regressions = checked.regressions.iter().map(|line| format!("regression: {line}"));
-    Ok(BaselineOutcome { lines: regressions.chain(checked.notes).collect_vec(), exit: checked.verdict.into() })
+    Ok(BaselineComparisonReport { lines: regressions.chain(checked.notes).collect_vec(), exit: checked.verdict.into() })
 }
 
 /// Saves the result of `rollproof prove` in the baseline file, as the result that later ones are compared with.
 ///
 /// # Errors
 /// If the file cannot be read or written.
-pub(crate) fn update_baseline(file: &Path, proof: &Proof) -> Result<BaselineOutcome, Failure> {
+pub(crate) fn update_baseline(file: &Path, proof: &Proof) -> Result<BaselineComparisonReport, Failure> {
     let folder = parent_dir(file);
     // Hold a lock on the baseline file until this function returns, so that concurrent `prove` commands lose no update.
     let _lock = lock_baseline(file).map_err(|error| Failure::write_failed(file, &error))?;
@@ -73,7 +73,7 @@ pub(crate) fn update_baseline(file: &Path, proof: &Proof) -> Result<BaselineOutc
     baseline.accept(proof);
     let name = file.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
     OutputDir::from_path_unchecked(folder).write(&name, json::render(&baseline).as_bytes())?;
-    Ok(BaselineOutcome { lines: vec![line.to_owned()], exit: Exit::Success })
+    Ok(BaselineComparisonReport { lines: vec![line.to_owned()], exit: Exit::Success })
 }
 
 /// Blocks until the baseline's directory is locked. The file itself cannot be locked, because a write replaces it.

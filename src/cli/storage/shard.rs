@@ -210,7 +210,7 @@ impl<T> MergedShards<T> {
             return Ok(self.results);
         }
         if let Some(ProgramAndModelVersion { model, program }) =
-            shard_version_if_older_but_same_args(&self.request_key, request_key)
+            older_version_if_requests_match(&self.request_key, request_key)
         {
             let program = program.map(|number| number.to_string()).join(".");
             terminal.print_note(&format!(
@@ -239,7 +239,7 @@ struct ProgramAndModelVersion {
 
 /// Compares two JSON descriptions of a command. If they differ only in that `stored_request` comes from an older
 /// rollproof version, returns that version.
-fn shard_version_if_older_but_same_args(stored_request: &str, current_request: &str) -> Option<ProgramAndModelVersion> {
+fn older_version_if_requests_match(stored_request: &str, current_request: &str) -> Option<ProgramAndModelVersion> {
     let split = |request: &str| {
         let mut fields = serde_json::from_str::<Map<String, Value>>(request).ok()?;
         let model = fields.remove("model")?.as_str()?.parse().ok()?;

@@ -4,7 +4,7 @@ use super::EXPERIMENT_ACTION_TIME;
 use crate::base::{Span, Time, Version};
 use crate::fidelity::line::Measurement;
 use crate::fidelity::params::ParamReader;
-use crate::fidelity::requests::{CLIENT_WARM_UP_DURATION, ClientRequestStats, LoadProfile};
+use crate::fidelity::requests::{CLIENT_WARM_UP_DURATION, ClientRequestLoad, ClientRequestStats};
 
 pub(super) const CONTROL_PLANE_NODE_COUNT: u32 = 3;
 /// Upper bound on the time that the slowest pods take to terminate after the last pod deletion.
@@ -32,7 +32,7 @@ pub(super) fn duration_override(path: &str, duration: Span) -> String {
 ///   server, which in this version waits for such clients.
 /// - A restarted kubelet renews its Lease after 3 s.
 /// - containerd 2.1 takes longer than 1.6 to remove a sandbox.
-/// - The workload responds more slowly while containers start and stop (`K8S_1_36_APP_LATENCY_OVERRIDE`).
+/// - The workload responds more slowly while containers start and stop (`K8S_1_36_BUSY_LATENCY_OVERRIDE`).
 ///
 /// The last two were calibrated from the rollout metrics "deleted to unready" and "cut".
 const K8S_1_36_SCENARIO_OVERRIDES: [&str; 3] = [
@@ -40,21 +40,21 @@ const K8S_1_36_SCENARIO_OVERRIDES: [&str; 3] = [
     "cluster.timings.kubelet_start=\"3s\"",
     "cluster.timings.sandbox_removal={uniform=[\"150ms\",\"400ms\"]}",
 ];
-const K8S_1_36_APP_LATENCY_OVERRIDE: &str = "app.web.latency_busy={uniform=[\"30ms\",\"190ms\"]}";
+const K8S_1_36_BUSY_LATENCY_OVERRIDE: &str = "app.web.latency_busy={uniform=[\"30ms\",\"190ms\"]}";
 
 /// Whether the measurement is from Kubernetes 1.34 or 1.36. Measurements from the 1.20.2 cluster have no `version`.
-fn is_k8s_1_34_or_1_36(params: &ParamReader<'_>) -> bool {
+fn measurement_names_k8s_version(params: &ParamReader<'_>) -> bool {
     params.has("version")
 }
 
 /// Returns an override that makes each drain command as slow as it was on the measured Kubernetes 1.36.2 cluster. It
 /// was calibrated from the time until the first pod deletion.
-pub(super) fn drain_command_time_override(params: &ParamReader<'_>) -> Option<String> {
-    is_k8s_1_34_or_1_36(params).then(|| "strategy.command_time={uniform=[\"40ms\",\"80ms\"]}".to_owned())
+pub(super) fn slower_drain_commands_override(params: &ParamReader<'_>) -> Option<String> {
+    measurement_names_k8s_version(params).then(|| "strategy.command_time={uniform=[\"40ms\",\"80ms\"]}".to_owned())
 }
 
 /// Returns overrides for the measured Kubernetes and etcd versions. The scenario's versions apply if none are given.
-pub(in crate::fidelity) fn version_overrides(params: &ParamReader<'_>) -> Vec<String> {
+pub(in crate::fidelity) fn k8s_and_etcd_version_overrides(params: &ParamReader<'_>) -> Vec<String> {
     let mut overrides = Vec::new();
     for (key, path) in [("version", "cluster.version"), ("etcd", "cluster.etcd.version")] {
         let text = params.text(key);
@@ -66,7 +66,7 @@ pub(in crate::fidelity) fn version_overrides(params: &ParamReader<'_>) -> Vec<St
             Err(error) => params.reject_text(key, text, &error.to_string()),
         }
     }
-    if is_k8s_1_34_or_1_36(params) {
+    if measurement_names_k8s_version(params) {
         overrides.extend(K8S_1_36_SCENARIO_OVERRIDES.map(str::to_owned));
     }
     // Accept the parameters `proxy` and `ctflush` without using them. iptables and nftables program the same rules at
@@ -78,7 +78,7 @@ pub(in crate::fidelity) fn version_overrides(params: &ParamReader<'_>) -> Vec<St
 
 /// Returns overrides for the workload's replicas, SIGTERM handling, preStop hook and PodDisruptionBudget. By default,
 /// replicas and SIGTERM handling keep the scenario's values, and there is no hook or PDB.
-fn workload_overrides(params: &ParamReader<'_>) -> Vec<String> {
+fn web_workload_overrides(params: &ParamReader<'_>) -> Vec<String> {
     let mut overrides = Vec::new();
     if params.has("replicas") {
         overrides.push(format!("app.web.replicas={}", params.count("replicas", 1, 1, 100)));
@@ -92,8 +92,8 @@ fn workload_overrides(params: &ParamReader<'_>) -> Vec<String> {
     }
     // Measurements with `prestop` = 0 had no preStop hook. A hook of zero length simulates that closely enough.
     overrides.push(duration_override("app.web.pre_stop", params.duration("prestop", Span::ZERO)));
-    if is_k8s_1_34_or_1_36(params) {
-        overrides.push(K8S_1_36_APP_LATENCY_OVERRIDE.to_owned());
+    if measurement_names_k8s_version(params) {
+        overrides.push(K8S_1_36_BUSY_LATENCY_OVERRIDE.to_owned());
     }
     if params.choice("sleep", &["exec", "native"]) == "native" {
         overrides.push("app.web.pre_stop_kind=\"sleep\"".to_owned());
@@ -141,8 +141,8 @@ pub(super) fn workload_and_client_overrides(
     // The request rate was constant, so the number of requests sent gives the duration if `secs` is missing.
     let default_duration = stats.map_or(Span::ZERO, |stats| Span::millis(stats.sent.min(1_000_000_000) * 1000 / rps));
     let duration = params.duration("secs", default_duration).max(CLIENT_WARM_UP_DURATION + Span::secs(1));
-    let load = LoadProfile { rps, duration, uses_keep_alive };
-    let mut overrides = workload_overrides(params);
+    let load = ClientRequestLoad { rps, duration, uses_keep_alive };
+    let mut overrides = web_workload_overrides(params);
     overrides.extend(load.client_group_overrides("app.web.traffic.load", time_until_experiment_action()));
     (overrides, duration.saturating_sub(CLIENT_WARM_UP_DURATION))
 }
@@ -152,7 +152,7 @@ pub(super) fn whole_millis(span: Span) -> u64 {
 }
 
 /// Converts a simulated node's name to its name in measurement files: `workers-2` to `w2`, and `master-2` to `m2`.
-pub(super) fn measured_node_name(label: &str) -> String {
+pub(super) fn node_name_in_measurement_files(label: &str) -> String {
     match label.rsplit_once('-') {
         Some(("workers", number)) => format!("w{number}"),
         Some(("master", number)) => format!("m{number}"),

@@ -3,7 +3,9 @@
 
 use serde::Deserialize;
 
-use super::{EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, result_field, web_workload};
+use super::{
+    EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, deserialize_measured_result_field, web_workload,
+};
 use crate::base::{Collect, Span, Time};
 use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::params::ParamReader;
@@ -31,7 +33,7 @@ pub(super) static EXPERIMENT: Experiment = Experiment {
 };
 
 /// A failed write sent up to this many seconds before a node's restart is attributed to that restart.
-const PRE_RESTART_FAILED_WRITE_WINDOW_SECS: f64 = 1.0;
+const FAILED_WRITE_LEAD_BEFORE_RESTART_SECS: f64 = 1.0;
 /// Latency in seconds above which a write to the Kubernetes API counts as slow.
 const SLOW_API_WRITE_LATENCY_SECS: f64 = 0.5;
 
@@ -98,13 +100,15 @@ fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementErr
         ("api_failed", API_WRITES_FAILED_METRIC),
         ("api_slow", API_WRITES_SLOW_METRIC),
     ] {
-        if let Some(count) = result_field(measurement, key)? {
+        if let Some(count) = deserialize_measured_result_field(measurement, key)? {
             rows.count(MetricCategory::Writes, name, count);
         }
     }
-    if let Some(failed) = result_field::<Vec<(f64, f64, serde_json::Value)>>(measurement, "api_bad")? {
+    if let Some(failed) =
+        deserialize_measured_result_field::<Vec<(f64, f64, serde_json::Value)>>(measurement, "api_bad")?
+    {
         let failed = failed.into_iter().map(|(sent, took, _)| (sent, took)).collect_vec();
-        let exits = result_field::<Vec<NodeRestartTiming>>(measurement, "exits")?;
+        let exits = deserialize_measured_result_field::<Vec<NodeRestartTiming>>(measurement, "exits")?;
         let begins = exits.as_ref().map(|exits| exits.iter().map(|restart| restart.at).collect_vec());
         append_failed_write_metrics(
             &failed,
@@ -123,7 +127,7 @@ fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementErr
             }
         }
     }
-    if let Some(leaders) = result_field::<Vec<String>>(measurement, "etcd_leader_at_start")? {
+    if let Some(leaders) = deserialize_measured_result_field::<Vec<String>>(measurement, "etcd_leader_at_start")? {
         let own =
             leaders.iter().enumerate().filter(|(restart_index, leader)| **leader == format!("m{}", restart_index + 1));
         rows.count(MetricCategory::Writes, ETCD_LEADER_RESTARTS_METRIC, own.count() as u64);
@@ -158,12 +162,12 @@ fn append_failed_write_metrics(failed: &[FailedApiWrite], restart_starts: &[f64]
         // A restart's failed writes end where those of the next restart begin. The last restart has no such bound.
         let end = restart_starts
             .get(restart_index + 1)
-            .map_or(f64::INFINITY, |next| next - PRE_RESTART_FAILED_WRITE_WINDOW_SECS);
+            .map_or(f64::INFINITY, |next| next - FAILED_WRITE_LEAD_BEFORE_RESTART_SECS);
         let sent = || {
             let within = failed
                 .iter()
                 .map(|(sent, _)| *sent)
-                .filter(|sent| (begin - PRE_RESTART_FAILED_WRITE_WINDOW_SECS..end).contains(sent));
+                .filter(|sent| (begin - FAILED_WRITE_LEAD_BEFORE_RESTART_SECS..end).contains(sent));
             within.map(|sent| sent - begin)
         };
         let of = format!("m{}: ", restart_index + 1);
@@ -192,7 +196,7 @@ fn simulated_metrics(finished: &FinishedRun, plan: &ExperimentScenario) -> Metri
     rows.count(MetricCategory::Writes, API_WRITES_FAILED_METRIC, failed.len() as u64);
     rows.count(MetricCategory::Writes, API_WRITES_SLOW_METRIC, slow);
     let begins = match plan.step.is_zero() {
-        true => restart_start_times(finished),
+        true => control_plane_restart_start_secs(finished),
         false => evenly_spaced_restart_times(plan.step.as_secs_f64()),
     };
     append_failed_write_metrics(&failed, &begins, &mut rows);
@@ -212,7 +216,7 @@ fn simulated_metrics(finished: &FinishedRun, plan: &ExperimentScenario) -> Metri
 }
 
 /// Returns when each control-plane node's restart began, in seconds after the first action of the experiment.
-fn restart_start_times(finished: &FinishedRun) -> Vec<f64> {
+fn control_plane_restart_start_secs(finished: &FinishedRun) -> Vec<f64> {
     let steps = finished.outcome.upgrade.steps.iter().filter(|step| step.phase == "transition");
     steps.map(|step| step.start_s - EXPERIMENT_ACTION_TIME.secs_f64()).collect_vec()
 }

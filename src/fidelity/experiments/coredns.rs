@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{Experiment, ExperimentScenario, cluster, result_field};
+use super::{Experiment, ExperimentScenario, cluster, deserialize_measured_result_field};
 use crate::base::Span;
 use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::params::ParamReader;
@@ -31,7 +31,7 @@ const DNS_CLIENT_GROUP_NAMES: [&str; 2] = ["fresh", "reused"];
 const SOFTWARE_VERSION_PARAMS: [&str; 4] = ["coredns", "kubelet", "kube_proxy", "containerd"];
 
 /// The CoreDNS experiment's parameters for which the scenario supports only one value, each with that value.
-fn fixed_coredns_experiment_params() -> [(&'static str, Value); 14] {
+fn coredns_params_with_required_values() -> [(&'static str, Value); 14] {
     [
         ("replicas", json!(2)),
         ("pdb", json!("")),
@@ -51,7 +51,7 @@ fn fixed_coredns_experiment_params() -> [(&'static str, Value); 14] {
 }
 
 fn scenario_for_measurement(params: &ParamReader<'_>, line: &Measurement) -> ExperimentScenario {
-    for (key, only) in fixed_coredns_experiment_params().into_iter().filter(|(key, _)| params.has(key)) {
+    for (key, only) in coredns_params_with_required_values().into_iter().filter(|(key, _)| params.has(key)) {
         if let Some(value) = line.params.get(key).filter(|value| **value != only) {
             params.reject(key, value, format!("this experiment is simulated only with {only}"));
         }
@@ -85,7 +85,7 @@ fn append_lost_query_metrics(group: &str, lost: LostRequests, rows: &mut Metrics
 fn measured_metrics(line: &Measurement) -> Result<Metrics, MeasurementError> {
     let mut rows = Metrics::default();
     for group in DNS_CLIENT_GROUP_NAMES {
-        if let Some(LostDnsQueries { lost, first_loss, last_loss }) = result_field(line, group)? {
+        if let Some(LostDnsQueries { lost, first_loss, last_loss }) = deserialize_measured_result_field(line, group)? {
             append_lost_query_metrics(
                 group,
                 LostRequests { count: lost, first_sent_at: first_loss, last_sent_at: last_loss },
@@ -93,7 +93,7 @@ fn measured_metrics(line: &Measurement) -> Result<Metrics, MeasurementError> {
             );
         }
     }
-    if let Some(exited) = result_field(line, "exited")? {
+    if let Some(exited) = deserialize_measured_result_field(line, "exited")? {
         rows.seconds(MetricCategory::Pods, "exit", Some(exited));
     }
     Ok(rows)

@@ -1,7 +1,7 @@
 //! Experiment: two nodes of a three-member etcd StatefulSet are drained at once.
 
 use super::drain::{self, DrainStats};
-use super::{Experiment, ExperimentScenario, cluster, result_field};
+use super::{Experiment, ExperimentScenario, cluster, deserialize_measured_result_field};
 use crate::base::{Collect, Span};
 use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::params::ParamReader;
@@ -27,7 +27,7 @@ const MIN_ETCD_WRITE_OUTAGE_SECS: f64 = 1.0;
 
 /// Measurement parameters that only record how the experiment was set up. The simulated scenario has the same fixed
 /// values.
-const FIXED_EXPERIMENT_SETUP_PARAMS: [&str; 21] = [
+const DESCRIPTIVE_ONLY_PARAM_NAMES: [&str; 21] = [
     "replicas",
     "heartbeat_ms",
     "election_ms",
@@ -52,7 +52,7 @@ const FIXED_EXPERIMENT_SETUP_PARAMS: [&str; 21] = [
 ];
 
 fn scenario_for_measurement(params: &ParamReader<'_>, _: &Measurement) -> ExperimentScenario {
-    FIXED_EXPERIMENT_SETUP_PARAMS.iter().for_each(|key| _ = params.has(key));
+    DESCRIPTIVE_ONLY_PARAM_NAMES.iter().for_each(|key| _ = params.has(key));
     let overrides = vec![
         cluster::duration_override("app.etcd.start_up", params.duration("start_sleep_secs", Span::secs(5))),
         format!("app.etcd.traffic.load.rps={}", params.count("rps", 10, 1, 10_000)),
@@ -64,10 +64,12 @@ fn scenario_for_measurement(params: &ParamReader<'_>, _: &Measurement) -> Experi
 
 fn measured_metrics(line: &Measurement) -> Result<Metrics, MeasurementError> {
     let mut rows = Metrics::default();
-    if let (Some(gap), Some(failed)) = (result_field(line, "gap_secs")?, result_field(line, "failed")?) {
+    if let (Some(gap), Some(failed)) =
+        (deserialize_measured_result_field(line, "gap_secs")?, deserialize_measured_result_field(line, "failed")?)
+    {
         append_etcd_write_metrics(gap, failed, &mut rows);
     }
-    if let Some(drains) = result_field::<Vec<DrainStats>>(line, "steps")? {
+    if let Some(drains) = deserialize_measured_result_field::<Vec<DrainStats>>(line, "steps")? {
         append_drain_metrics(&drains, drains.iter().filter_map(|drain| drain.retries429).sum(), &mut rows);
     }
     Ok(rows)

@@ -1,7 +1,7 @@
 //! Experiment: the leading kube-controller-manager or kube-scheduler is terminated while two standbys wait for its
 //! Lease.
 
-use super::{EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, result_field};
+use super::{EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, deserialize_measured_result_field};
 use crate::base::Span;
 use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::params::ParamReader;
@@ -42,7 +42,11 @@ fn scenario_for_measurement(params: &ParamReader<'_>, _: &Measurement) -> Experi
 fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementError> {
     let mut rows = Metrics::default();
     if measurement.result.contains_key("failover_secs") {
-        rows.seconds(MetricCategory::Course, "fail-over", result_field(measurement, "failover_secs")?);
+        rows.seconds(
+            MetricCategory::Course,
+            "fail-over",
+            deserialize_measured_result_field(measurement, "failover_secs")?,
+        );
     }
     Ok(rows)
 }

@@ -30,7 +30,7 @@ pub use self::ExperimentScenario as Plan;
 /// the action falls at a random point in each of their cycles.
 const EXPERIMENT_ACTION_TIME: Time = Time::from_nanos(60_000_000_000);
 
-pub(super) use cluster::version_overrides;
+pub(super) use cluster::k8s_and_etcd_version_overrides;
 
 /// A type of experiment: how to simulate it, and how to extract metrics from measured and simulated results.
 pub struct Experiment {
@@ -109,7 +109,7 @@ pub(super) fn check_result_keys(experiment: &Experiment, measurement: &Measureme
 }
 
 /// Deserializes one field of a measured result. Returns `None` if it is absent or null.
-fn result_field<T: serde::de::DeserializeOwned>(
+fn deserialize_measured_result_field<T: serde::de::DeserializeOwned>(
     measurement: &Measurement,
     key: &str,
 ) -> Result<Option<T>, MeasurementError> {

@@ -1,6 +1,8 @@
 //! Experiment: a worker node's network link goes down while its pods keep running.
 
-use super::{EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, result_field, web_workload};
+use super::{
+    EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, deserialize_measured_result_field, web_workload,
+};
 use crate::base::{Span, Time};
 use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::params::ParamReader;
@@ -37,10 +39,14 @@ fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement)
 fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementError> {
     let mut rows = web_workload::measured_request_metrics(measurement)?;
     if measurement.result.contains_key("notready") {
-        rows.seconds(MetricCategory::Course, "node not ready", result_field(measurement, "notready")?);
+        rows.seconds(
+            MetricCategory::Course,
+            "node not ready",
+            deserialize_measured_result_field(measurement, "notready")?,
+        );
     }
     // Use the full list of endpoint changes if the measurement has one, and otherwise `endpoints_first_change`.
-    let changes: Option<Vec<(f64, serde_json::Value)>> = result_field(measurement, "endpoints")?;
+    let changes: Option<Vec<(f64, serde_json::Value)>> = deserialize_measured_result_field(measurement, "endpoints")?;
     match changes {
         Some(changes) => {
             for (place, name) in ENDPOINT_CHANGE_METRICS.into_iter().enumerate() {
@@ -51,13 +57,17 @@ fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementErr
             rows.seconds(
                 MetricCategory::Pods,
                 ENDPOINT_CHANGE_METRICS[0],
-                result_field(measurement, "endpoints_first_change")?,
+                deserialize_measured_result_field(measurement, "endpoints_first_change")?,
             );
         }
         None => {}
     }
     if measurement.result.contains_key("first_eviction") {
-        rows.seconds(MetricCategory::Pods, "first eviction", result_field(measurement, "first_eviction")?);
+        rows.seconds(
+            MetricCategory::Pods,
+            "first eviction",
+            deserialize_measured_result_field(measurement, "first_eviction")?,
+        );
     }
     Ok(rows)
 }

@@ -1,6 +1,8 @@
 //! Experiment: `kubectl rollout restart` of the workload's Deployment.
 
-use super::{EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, result_field, web_workload};
+use super::{
+    EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, deserialize_measured_result_field, web_workload,
+};
 use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::params::ParamReader;
 use crate::fidelity::pods;
@@ -42,10 +44,10 @@ fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement)
 
 fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementError> {
     let mut rows = web_workload::measured_request_metrics(measurement)?;
-    if let Some(seconds) = result_field(measurement, "rollout_secs")? {
+    if let Some(seconds) = deserialize_measured_result_field(measurement, "rollout_secs")? {
         rows.seconds(MetricCategory::Course, "rollout complete", Some(seconds));
     }
-    if let Some(seconds) = result_field(measurement, "all_gone_secs")? {
+    if let Some(seconds) = deserialize_measured_result_field(measurement, "all_gone_secs")? {
         rows.seconds(MetricCategory::Course, "old pods gone", Some(seconds));
     }
     web_workload::append_measured_pod_metrics(measurement, ROLLOUT_MAX_SURGE, &mut rows)?;

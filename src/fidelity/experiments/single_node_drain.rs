@@ -1,7 +1,9 @@
 //! Experiment: `kubectl drain` of one worker node.
 
 use super::drain::{self, DrainStats};
-use super::{EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, result_field, web_workload};
+use super::{
+    EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, deserialize_measured_result_field, web_workload,
+};
 use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::params::ParamReader;
 use crate::fidelity::pods;
@@ -26,7 +28,7 @@ pub(super) static EXPERIMENT: Experiment = Experiment {
 
 fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement) -> ExperimentScenario {
     let (mut overrides, client_stop) = cluster::workload_and_client_overrides(params, measurement);
-    overrides.extend(cluster::drain_command_time_override(params));
+    overrides.extend(cluster::slower_drain_commands_override(params));
     // If a measurement names no node, or `w1`, the pods ran on the first worker. The simulator may schedule them on
     // another node, so drain the node with the most pods.
     let nodes = match params.text("node") {
@@ -53,7 +55,7 @@ fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement)
 
 fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementError> {
     let mut rows = web_workload::measured_request_metrics(measurement)?;
-    if let Some(drain) = result_field::<DrainStats>(measurement, "drain")? {
+    if let Some(drain) = deserialize_measured_result_field::<DrainStats>(measurement, "drain")? {
         drain.append_metrics("", &mut rows);
     }
     web_workload::append_measured_pod_metrics(measurement, 0, &mut rows)?;

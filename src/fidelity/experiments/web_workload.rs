@@ -1,6 +1,6 @@
 //! The request and pod metrics of the experiments in which a client sends requests to the `web` workload.
 
-use super::{EXPERIMENT_ACTION_TIME, result_field};
+use super::{EXPERIMENT_ACTION_TIME, deserialize_measured_result_field};
 use crate::base::Collect;
 use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::pods::{self, PodLifecycleTimes};
@@ -11,7 +11,7 @@ use crate::sim::FinishedRun;
 
 pub(super) fn measured_request_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementError> {
     let mut rows = Metrics::default();
-    if let Some(load) = result_field::<ClientRequestStats>(measurement, "load")? {
+    if let Some(load) = deserialize_measured_result_field::<ClientRequestStats>(measurement, "load")? {
         requests::append_measured_request_metrics(&load, &mut rows);
     }
     Ok(rows)
@@ -28,8 +28,8 @@ pub(super) fn append_measured_pod_metrics(
     surge_pods: usize,
     rows: &mut Metrics,
 ) -> Result<(), MeasurementError> {
-    if let Some(times) = result_field::<Vec<PodLifecycleTimes>>(measurement, "pods")? {
-        let times = times.into_iter().map(PodLifecycleTimes::clear_startup_if_preexisting).collect_vec();
+    if let Some(times) = deserialize_measured_result_field::<Vec<PodLifecycleTimes>>(measurement, "pods")? {
+        let times = times.into_iter().map(PodLifecycleTimes::clear_startup_times_of_existing_pod).collect_vec();
         pods::append_pod_lifecycle_metrics(&times, surge_pods, rows);
     }
     Ok(())

@@ -3,7 +3,9 @@
 use serde::Deserialize;
 
 use super::drain::{self, DrainStats};
-use super::{EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, result_field, web_workload};
+use super::{
+    EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, deserialize_measured_result_field, web_workload,
+};
 use crate::base::Span;
 use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::params::ParamReader;
@@ -51,10 +53,11 @@ fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement)
 
 fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementError> {
     let mut rows = web_workload::measured_request_metrics(measurement)?;
-    if let Some(seconds) = result_field(measurement, "secs")? {
+    if let Some(seconds) = deserialize_measured_result_field(measurement, "secs")? {
         rows.seconds(MetricCategory::Course, "whole upgrade", Some(seconds));
     }
-    for step in result_field::<Vec<WorkerUpgradeTiming>>(measurement, "steps")?.unwrap_or_default() {
+    for step in deserialize_measured_result_field::<Vec<WorkerUpgradeTiming>>(measurement, "steps")?.unwrap_or_default()
+    {
         let of = format!("{}: ", step.node);
         if let Some(start) = step.start {
             rows.seconds(MetricCategory::Course, format!("{of}begins"), Some(start));
@@ -75,7 +78,7 @@ fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics 
     let end = steps.iter().map(|step| step.end_s).try_fold(0.0_f64, |last, end| Some(last.max(end?)));
     rows.seconds(MetricCategory::Course, "whole upgrade", end.map(|end| end - EXPERIMENT_ACTION_TIME.secs_f64()));
     for drained in drain::simulated_drains(finished, trace) {
-        let of = format!("{}: ", cluster::measured_node_name(&drained.node_name));
+        let of = format!("{}: ", cluster::node_name_in_measurement_files(&drained.node_name));
         rows.seconds(MetricCategory::Course, format!("{of}begins"), Some(drained.start_secs));
         drained.stats.append_metrics(&of, &mut rows);
         // A node's `joining` phase lasts from the start of its last restarted component until the node is seen to be

@@ -8,12 +8,12 @@ use crate::sim::FinishedRun;
 use crate::world::messages::fact::Fact;
 use crate::world::store::{Component, NodeReady};
 
-const SCENARIO_PATH_AND_TOML: (&str, &str) =
+const API_PARTITION_SCENARIO_FILE: (&str, &str) =
     ("public/api-cut.toml", include_str!("../../../scenarios/public/api-cut.toml"));
 const NETWORK_PARTITION_SECS: f64 = 40.0;
 
 /// A published incident: an etcd outage that is shorter than the leader election renew deadline.
-pub(super) const ETCD_OUTAGE_LONG_LEASE_CASE: PublishedCase = PublishedCase {
+pub(super) const ETCD_OUTAGE_LONG_LEADER_LEASE_CASE: PublishedCase = PublishedCase {
     name: "etcd-cut-long-lease",
     about: "The API servers cannot reach etcd for 40 s, in a cluster with a leader election renew deadline of 107 s \
             and a node monitor grace period of 40 s or 50 s",
@@ -21,7 +21,7 @@ pub(super) const ETCD_OUTAGE_LONG_LEASE_CASE: PublishedCase = PublishedCase {
          with 50 s",
     source: "kubernetes issue 121793, kubernetes PR 126287, openshift/ibm-roks-toolkit PR 1021",
     assumed: "the simulation assumes that the cluster has six worker nodes",
-    scenario: SCENARIO_PATH_AND_TOML,
+    scenario: API_PARTITION_SCENARIO_FILE,
     variants: &[
         PublishedVariant { name: "grace 40 s", overrides: &[] },
         PublishedVariant {
@@ -31,7 +31,7 @@ pub(super) const ETCD_OUTAGE_LONG_LEASE_CASE: PublishedCase = PublishedCase {
     ],
     seeds: 20,
     figures: unready_node_and_lease_loss_metrics,
-    judge: judge_node_grace_40s_vs_50s,
+    judge: judge_40s_vs_50s_node_monitor_grace,
 };
 
 /// A 40 s etcd outage with the default leader election timings. The expected result follows from Kubernetes' code.
@@ -51,8 +51,8 @@ pub(super) const ETCD_OUTAGE_DEFAULT_LEASE_CASE: PublishedCase = PublishedCase {
             "cluster.control_plane.controllers.retry_period=\"2s\"",
         ],
     }],
-    judge: judge_leader_exits_nodes_ready,
-    ..ETCD_OUTAGE_LONG_LEASE_CASE
+    judge: judge_leader_exit_without_unready_nodes,
+    ..ETCD_OUTAGE_LONG_LEADER_LEASE_CASE
 };
 
 pub(super) const API_CLIENT_PARTITION_CASE: PublishedCase = PublishedCase {
@@ -72,7 +72,7 @@ pub(super) const API_CLIENT_PARTITION_CASE: PublishedCase = PublishedCase {
         ],
     }],
     judge: judge_api_client_partition,
-    ..ETCD_OUTAGE_LONG_LEASE_CASE
+    ..ETCD_OUTAGE_LONG_LEADER_LEASE_CASE
 };
 
 /// Returns the number of nodes whose Ready condition became Unknown, and the seconds from the partition until a
@@ -91,7 +91,7 @@ fn unready_node_and_lease_loss_metrics(finished: &FinishedRun) -> Vec<f64> {
 }
 
 fn describe_unready_nodes(sample: &RunFigures) -> String {
-    let (least, most) = sample.range(0);
+    let (least, most) = sample.min_and_max_over_runs(0);
     format!(
         "{}: {least:.0} to {most:.0} nodes become NotReady ({} of {} runs affected)",
         sample.variant,
@@ -100,7 +100,7 @@ fn describe_unready_nodes(sample: &RunFigures) -> String {
     )
 }
 
-fn judge_node_grace_40s_vs_50s(samples: &[RunFigures]) -> PublishedComparison {
+fn judge_40s_vs_50s_node_monitor_grace(samples: &[RunFigures]) -> PublishedComparison {
     let (short, long) = (&samples[0], &samples[1]);
     PublishedComparison {
         simulated: format!("{}; {}", describe_unready_nodes(short), describe_unready_nodes(long)),
@@ -110,9 +110,9 @@ fn judge_node_grace_40s_vs_50s(samples: &[RunFigures]) -> PublishedComparison {
     }
 }
 
-fn judge_leader_exits_nodes_ready(samples: &[RunFigures]) -> PublishedComparison {
+fn judge_leader_exit_without_unready_nodes(samples: &[RunFigures]) -> PublishedComparison {
     let sample = &samples[0];
-    let (soonest, latest) = sample.range(1);
+    let (soonest, latest) = sample.min_and_max_over_runs(1);
     PublishedComparison {
         simulated: format!(
             "{}; the kube-controller-manager leader exits after {soonest:.1} to {latest:.1} s",

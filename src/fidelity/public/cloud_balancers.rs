@@ -84,7 +84,7 @@ pub(super) const GCP_PASSTHROUGH_NLB_CASE: PublishedCase = PublishedCase {
     seeds: 10,
     figures: request_loss_and_outage_metrics,
     judge: |samples| {
-        judge_within_factor_two(&samples[0], SECS_AT_LOSS_RISK_METRIC_INDEX, 17.0, 17.0, "of connection failures")
+        judge_within_factor_two(&samples[0], REQUEST_LOSS_RISK_SECS_METRIC_INDEX, 17.0, 17.0, "of connection failures")
     },
 };
 
@@ -116,7 +116,7 @@ pub(super) const AZURE_LB_NODE_DRAIN_CASE: PublishedCase = PublishedCase {
 };
 
 const LOST_REQUESTS_METRIC_INDEX: usize = 0;
-const SECS_AT_LOSS_RISK_METRIC_INDEX: usize = 1;
+const REQUEST_LOSS_RISK_SECS_METRIC_INDEX: usize = 1;
 const OUTAGE_SECS_METRIC_INDEX: usize = 2;
 const CLIENT_FAILURES_METRIC_INDEX: usize = 3;
 
@@ -138,12 +138,12 @@ fn judge_short_vs_long_prestop(samples: &[RunFigures]) -> PublishedComparison {
              across all runs",
             short.variant,
             short.median(LOST_REQUESTS_METRIC_INDEX),
-            short.median(SECS_AT_LOSS_RISK_METRIC_INDEX),
+            short.median(REQUEST_LOSS_RISK_SECS_METRIC_INDEX),
             long.variant,
-            long.total(LOST_REQUESTS_METRIC_INDEX)
+            long.sum_over_runs(LOST_REQUESTS_METRIC_INDEX)
         ),
         fits: short.count_above(LOST_REQUESTS_METRIC_INDEX, 0.0) == short.runs.len()
-            && long.total(LOST_REQUESTS_METRIC_INDEX) == 0.0,
+            && long.sum_over_runs(LOST_REQUESTS_METRIC_INDEX) == 0.0,
         why: "every run loses requests with the shorter preStop hook, and no run does with the longer hook".to_owned(),
     }
 }

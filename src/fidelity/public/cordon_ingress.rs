@@ -52,7 +52,7 @@ fn outage_after_cordon_metrics(finished: &FinishedRun) -> Vec<f64> {
 
 fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison {
     let (old, new) = (&samples[0], &samples[1]);
-    let (soonest, latest) = old.range(0);
+    let (soonest, latest) = old.min_and_max_over_runs(0);
     let pairs = old.runs.iter().map(|run| (run[1], run[2]));
     let whole = pairs.fold(true, |whole, (left, outage)| whole && outage >= left - OUTAGE_END_TOLERANCE_SECS);
     PublishedComparison {
@@ -60,7 +60,7 @@ fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison 
             "1.18: all requests fail, starting {soonest:.0} to {latest:.0} s after the last cordon and lasting {:.1} \
              min (median); 1.19: {:.0} requests lost",
             old.median(2) / 60.0,
-            new.total(3)
+            new.sum_over_runs(3)
         ),
         fits: old.all_within(0, 0.0, MAX_CORDON_TO_OUTAGE_SECS)
             && whole

@@ -46,14 +46,14 @@ fn stalled_drain_metrics(finished: &FinishedRun) -> Vec<f64> {
 fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison {
     let sample = &samples[0];
     let all = |figure: usize, value: f64| sample.all_within(figure, value, value);
-    let (soonest, latest) = sample.range(3);
+    let (soonest, latest) = sample.min_and_max_over_runs(3);
     PublishedComparison {
         simulated: format!(
             "{:.0} of {} runs stalled and {:.0} were blocked by a PodDisruptionBudget; {:.0} nodes were cordoned \
              (median); runs ended after {soonest:.0} to {latest:.0} min",
-            sample.total(0),
+            sample.sum_over_runs(0),
             sample.runs.len(),
-            sample.total(1),
+            sample.sum_over_runs(1),
             sample.median(2)
         ),
         fits: all(0, 1.0) && all(1, 1.0) && all(2, WORKER_NODE_COUNT),

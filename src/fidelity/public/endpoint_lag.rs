@@ -28,18 +28,18 @@ pub(super) const ENDPOINT_PROPAGATION_LAG_CASE: PublishedCase = PublishedCase {
 
 fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison {
     let (without, with) = (&samples[0], &samples[1]);
-    let (share, (low, high)) = (without.total(1) / without.total(0), LOST_REQUEST_FRACTION_RANGE);
-    let (least, most) = without.range(1);
+    let (share, (low, high)) = (without.sum_over_runs(1) / without.sum_over_runs(0), LOST_REQUEST_FRACTION_RANGE);
+    let (least, most) = without.min_and_max_over_runs(1);
     PublishedComparison {
         simulated: format!(
             "without a preStop hook: {:.3}% of requests lost ({least:.0} to {most:.0} of {:.0} per run); with the \
              hook: {:.0} of {:.0} lost across all runs",
             share * 100.0,
             without.median(0),
-            with.total(1),
-            with.total(0)
+            with.sum_over_runs(1),
+            with.sum_over_runs(0)
         ),
-        fits: (low..=high).contains(&share) && with.total(1) == 0.0 && with.total(0) > 0.0,
+        fits: (low..=high).contains(&share) && with.sum_over_runs(1) == 0.0 && with.sum_over_runs(0) > 0.0,
         why: format!(
             "{:.1} to {:.1}% of requests are lost without a preStop hook, and none with the hook",
             low * 100.0,

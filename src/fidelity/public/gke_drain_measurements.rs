@@ -33,7 +33,7 @@ pub(super) const DRAIN_ONLY_REPLICA_CASE: PublishedCase = PublishedCase {
         ],
     }],
     seeds: 20,
-    figures: failures_after_deletion_metrics,
+    figures: failed_requests_after_pod_deletion,
     judge: judge_drain_of_only_replica,
 };
 
@@ -67,7 +67,7 @@ pub(super) const DRAIN_WITH_PRESTOP_CASE: PublishedCase = PublishedCase {
 
 /// Returns the number of requests that failed within `DRAIN_OBSERVATION_SECS` of the first pod deletion, the seconds
 /// from that deletion to the first and to the last of them, and whether a pod was deleted (0 or 1).
-fn failures_after_deletion_metrics(finished: &FinishedRun) -> Vec<f64> {
+fn failed_requests_after_pod_deletion(finished: &FinishedRun) -> Vec<f64> {
     let Some(trace) = &finished.trace else { return vec![f64::NAN; 4] };
     let is_web = |pod| belongs_to_workload(trace, pod, "web");
     let begin = first_event_time_secs(finished, 0.0, |fact| matches!(fact, Fact::PodDeleting { pod } if is_web(*pod)));
@@ -81,14 +81,14 @@ fn failures_after_deletion_metrics(finished: &FinishedRun) -> Vec<f64> {
 }
 
 fn describe_failed_requests(sample: &RunFigures) -> String {
-    let (least, most) = sample.range(0);
+    let (least, most) = sample.min_and_max_over_runs(0);
     format!(
         "{:.0} of {DRAIN_OBSERVATION_SECS:.0} requests failed (median; range {least:.0} to {most:.0}), between \
          {:.1} and \
          {:.1} s after the pod was deleted",
         sample.median(0),
-        sample.range(1).0,
-        sample.range(2).1
+        sample.min_and_max_over_runs(1).0,
+        sample.min_and_max_over_runs(2).1
     )
 }
 
@@ -106,12 +106,12 @@ fn judge_drain_of_only_replica(samples: &[RunFigures]) -> PublishedComparison {
 
 fn judge_brief_loss_without_prestop(samples: &[RunFigures]) -> PublishedComparison {
     let sample = &samples[0];
-    let latest = sample.range(2).1;
+    let latest = sample.min_and_max_over_runs(2).1;
     PublishedComparison {
         simulated: describe_failed_requests(sample),
-        fits: sample.total(0) > 0.0
+        fits: sample.sum_over_runs(0) > 0.0
             && latest <= MAX_ENDPOINT_PROPAGATION_SECS
-            && sample.range(0).1 < DRAIN_OBSERVATION_SECS / 2.0,
+            && sample.min_and_max_over_runs(0).1 < DRAIN_OBSERVATION_SECS / 2.0,
         why: format!(
             "at least one request fails across all runs, fewer than half fail in any run, and none fails more than \
              {MAX_ENDPOINT_PROPAGATION_SECS:.0} s after the pod is deleted"
@@ -122,8 +122,8 @@ fn judge_brief_loss_without_prestop(samples: &[RunFigures]) -> PublishedComparis
 fn judge_no_loss_with_prestop(samples: &[RunFigures]) -> PublishedComparison {
     let sample = &samples[0];
     PublishedComparison {
-        simulated: format!("{:.0} requests failed in {:.0} drains", sample.total(0), sample.total(3)),
-        fits: sample.total(0) == 0.0 && sample.all_within(3, 1.0, 1.0),
+        simulated: format!("{:.0} requests failed in {:.0} drains", sample.sum_over_runs(0), sample.sum_over_runs(3)),
+        fits: sample.sum_over_runs(0) == 0.0 && sample.all_within(3, 1.0, 1.0),
         why: "every run drains a node and no request fails".to_owned(),
     }
 }

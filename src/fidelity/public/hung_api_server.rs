@@ -8,7 +8,7 @@ use crate::sim::FinishedRun;
 use crate::world::messages::fact::Fact;
 use crate::world::store::NodeReady;
 
-const HUNG_API_CASE_WORKERS: f64 = 30.0;
+const WORKER_NODE_COUNT: f64 = 30.0;
 /// Accepted range for the fraction of workers that become NotReady, averaged over all runs.
 const ACCEPTED_NOT_READY_NODE_FRACTIONS: (f64, f64) = (0.2, 0.45);
 /// Accepted range for the minutes until the last worker is Ready again.
@@ -39,13 +39,13 @@ fn not_ready_worker_metrics(finished: &FinishedRun) -> Vec<f64> {
     });
     let lost = lost.collect_set();
     let back = last_event_time_secs(finished, |fact| matches!(fact, Fact::NodeReadyIs { ready: NodeReady::True, .. }));
-    vec![lost.len() as f64 / HUNG_API_CASE_WORKERS, (back - first_fault_time_secs(finished)) / 60.0]
+    vec![lost.len() as f64 / WORKER_NODE_COUNT, (back - first_fault_time_secs(finished)) / 60.0]
 }
 
 fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison {
     let sample = &samples[0];
-    let share = sample.total(0) / sample.runs.len() as f64;
-    let ((least, most), (soonest, latest)) = (sample.range(0), sample.range(1));
+    let share = sample.sum_over_runs(0) / sample.runs.len() as f64;
+    let ((least, most), (soonest, latest)) = (sample.min_and_max_over_runs(0), sample.min_and_max_over_runs(1));
     PublishedComparison {
         simulated: format!(
             "{:.0}% of worker nodes become NotReady (mean; range {:.0} to {:.0}%) and recover after {soonest:.1} to \

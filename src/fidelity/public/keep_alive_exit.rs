@@ -9,7 +9,7 @@ use crate::world::messages::fact::{Fact, LossCause};
 /// Accepted range for the fraction of requests that fail with a connection reset.
 const ACCEPTED_TCP_RESET_FRACTIONS: (f64, f64) = (0.000_1, 0.000_5);
 /// The published number of connection resets per terminated pod, and the factor by which the simulation may differ.
-const CONNECTIONS_PER_POD_AND_RESET_FACTOR: (f64, f64) = (52.0, 2.0);
+const RESETS_PER_POD_AND_TOLERANCE_FACTOR: (f64, f64) = (52.0, 2.0);
 
 pub(super) const KEEP_ALIVE_RESET_ON_EXIT_CASE: PublishedCase = PublishedCase {
     name: "keep-alive-exit",
@@ -37,9 +37,9 @@ fn connection_reset_metrics(finished: &FinishedRun) -> Vec<f64> {
 
 fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison {
     let sample = &samples[0];
-    let share = sample.total(1) / sample.total(0);
-    let each = sample.total(1) / sample.total(3);
-    let ((low, high), (connections, factor)) = (ACCEPTED_TCP_RESET_FRACTIONS, CONNECTIONS_PER_POD_AND_RESET_FACTOR);
+    let share = sample.sum_over_runs(1) / sample.sum_over_runs(0);
+    let each = sample.sum_over_runs(1) / sample.sum_over_runs(3);
+    let ((low, high), (connections, factor)) = (ACCEPTED_TCP_RESET_FRACTIONS, RESETS_PER_POD_AND_TOLERANCE_FACTOR);
     PublishedComparison {
         simulated: format!(
             "{:.0} connection resets (median) in {:.0} requests ({:.4}%), {each:.0} per terminated pod; another \

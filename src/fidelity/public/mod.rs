@@ -52,7 +52,7 @@ pub static PUBLIC: &[&PublishedCase] = &[
     &gke_drain_measurements::DRAIN_ONLY_REPLICA_CASE,
     &gke_drain_measurements::DRAIN_WITHOUT_PRESTOP_CASE,
     &gke_drain_measurements::DRAIN_WITH_PRESTOP_CASE,
-    &api_partition::ETCD_OUTAGE_LONG_LEASE_CASE,
+    &api_partition::ETCD_OUTAGE_LONG_LEADER_LEASE_CASE,
     &api_partition::ETCD_OUTAGE_DEFAULT_LEASE_CASE,
     &api_partition::API_CLIENT_PARTITION_CASE,
 ];

@@ -10,10 +10,10 @@ const NODE_LOSS_SCENARIO_FILE: (&str, &str) =
     ("public/node-loss.toml", include_str!("../../../scenarios/public/node-loss.toml"));
 const NODE_FAILURE_OUTAGE_SOURCE: &str =
     "Vayghan et al., arXiv 1901.04946, node failure with the default configuration (outage 300.852 s)";
-const POD_STARTUP_ASSUMPTION: &str = "the simulation assumes that the replacement pod's image is already on its \
+const POD_STARTUP_ASSUMPTION_TEXT: &str = "the simulation assumes that the replacement pod's image is already on its \
     node and that its process starts listening within 2 s";
 /// Fraction by which each run's outage may fall outside the expected range.
-const OUTAGE_DURATION_ERROR_FRACTION: f64 = 0.05;
+const OUTAGE_DURATION_RELATIVE_TOLERANCE: f64 = 0.05;
 
 pub(super) const POD_EVICTION_TIMEOUT_CASE: PublishedCase = PublishedCase {
     name: "node-loss-timeout",
@@ -21,7 +21,7 @@ pub(super) const POD_EVICTION_TIMEOUT_CASE: PublishedCase = PublishedCase {
          (Kubernetes 1.12)",
     expected: "a 300.9 s outage after a node fails: 5 min from its last heartbeat until eviction, plus pod startup",
     source: NODE_FAILURE_OUTAGE_SOURCE,
-    assumed: POD_STARTUP_ASSUMPTION,
+    assumed: POD_STARTUP_ASSUMPTION_TEXT,
     scenario: NODE_LOSS_SCENARIO_FILE,
     variants: UNMODIFIED_SCENARIO_VARIANTS,
     seeds: 20,
@@ -77,11 +77,11 @@ fn compare_with_published_outage(
     max_outage_secs: f64,
 ) -> PublishedComparison {
     let (least, most) = (
-        min_outage_secs * (1.0 - OUTAGE_DURATION_ERROR_FRACTION),
-        max_outage_secs * (1.0 + OUTAGE_DURATION_ERROR_FRACTION),
+        min_outage_secs * (1.0 - OUTAGE_DURATION_RELATIVE_TOLERANCE),
+        max_outage_secs * (1.0 + OUTAGE_DURATION_RELATIVE_TOLERANCE),
     );
     let sample = &samples[0];
-    let (median, (shortest, longest)) = (sample.median(0), sample.range(0));
+    let (median, (shortest, longest)) = (sample.median(0), sample.min_and_max_over_runs(0));
     PublishedComparison {
         simulated: format!("the outage lasts {median:.1} s (median; range {shortest:.1} to {longest:.1} s)"),
         fits: sample.all_within(0, least, most),

@@ -28,14 +28,14 @@ fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison 
         simulated: format!(
             "with a 30 s termination grace period, {:.0} of {:.0} requests are lost ({} of {} runs affected); with \
              50 s, {:.0} of {:.0} are lost",
-            short.total(1),
-            short.total(0),
+            short.sum_over_runs(1),
+            short.sum_over_runs(0),
             short.count_above(1, 0.0),
             short.runs.len(),
-            long.total(1),
-            long.total(0)
+            long.sum_over_runs(1),
+            long.sum_over_runs(0)
         ),
-        fits: short.total(1) > 0.0 && long.total(1) == 0.0 && long.total(0) > 0.0,
+        fits: short.sum_over_runs(1) > 0.0 && long.sum_over_runs(1) == 0.0 && long.sum_over_runs(0) > 0.0,
         why: "some requests are lost with a 30 s termination grace period, and none with 50 s".to_owned(),
     }
 }

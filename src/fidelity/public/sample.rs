@@ -30,13 +30,13 @@ impl RunFigures {
 
     /// Returns the minimum and maximum over all runs of the metric at index `metric_index`, or NaNs if there are no
     /// values.
-    pub(super) fn range(&self, metric_index: usize) -> (f64, f64) {
+    pub(super) fn min_and_max_over_runs(&self, metric_index: usize) -> (f64, f64) {
         let values = self.sorted_values(metric_index);
         let end = |value: Option<&f64>| value.copied().unwrap_or(f64::NAN);
         (end(values.first()), end(values.last()))
     }
 
-    pub(super) fn total(&self, metric_index: usize) -> f64 {
+    pub(super) fn sum_over_runs(&self, metric_index: usize) -> f64 {
         self.sorted_values(metric_index).iter().sum()
     }
 
@@ -60,7 +60,10 @@ mod tests {
     fn an_event_that_never_occurred_has_no_value_and_is_never_within_bounds() {
         let runs = vec![vec![3.0], vec![f64::NAN], vec![1.0], vec![2.0]];
         let sample = RunFigures { variant: "a", runs };
-        assert_eq!((sample.median(0), sample.range(0), sample.total(0)), (2.0, (1.0, 3.0), 6.0));
+        assert_eq!(
+            (sample.median(0), sample.min_and_max_over_runs(0), sample.sum_over_runs(0)),
+            (2.0, (1.0, 3.0), 6.0)
+        );
         assert!(!sample.all_within(0, 0.0, 9.0));
         assert_eq!(sample.count_above(0, 1.5), 2);
         assert!(RunFigures::default().median(0).is_nan() && !RunFigures::default().all_within(0, 0.0, 1.0));

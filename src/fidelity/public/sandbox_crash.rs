@@ -34,7 +34,7 @@ fn crash_recovery_time_metrics(finished: &FinishedRun) -> Vec<f64> {
 
 fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison {
     let (sample, (measured, off)) = (&samples[0], REPORTED_OUTAGE_AND_TOLERANCE_SECS);
-    let (low, high) = sample.range(1);
+    let (low, high) = sample.min_and_max_over_runs(1);
     PublishedComparison {
         simulated: format!(
             "the crash is detected after {:.2} s and the outage lasts {:.1} s (medians; outages range from {low:.1} \

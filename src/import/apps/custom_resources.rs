@@ -6,7 +6,7 @@ use super::App;
 use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
-use crate::import::output::gaps::{Gap, UnsimulatedKind};
+use crate::import::output::gaps::{Gap, UnsimulatedSubject};
 use crate::import::syntax::tree::YamlRef;
 
 /// Custom resource fields that operators use for a pod count.
@@ -21,11 +21,11 @@ const MAX_POD_FIELD_SEARCH_DEPTH: usize = 3;
 const NODE_MACHINE_API_GROUPS: [&str; 3] = ["cluster.x-k8s.io/", "machine.openshift.io/", "machine.sapcloud.io/"];
 
 /// Reports as not simulated each unknown custom resource that declares pods and owns no imported workload.
-pub(crate) fn unsimulated_operator_reports(objects: &[Object<'_>], apps: &[App<'_>]) -> Vec<Gap> {
+pub(crate) fn report_missing_operator_pods(objects: &[Object<'_>], apps: &[App<'_>]) -> Vec<Gap> {
     let owners = workload_owners(objects, apps);
     let gap = |object: &Object<'_>| {
         let at = find_field_declaring_pods(object.yaml.field("spec")?, MAX_POD_FIELD_SEARCH_DEPTH).or_else(|| {
-            (super::operator_workloads::is_operator_workload(object) || is_flagger_canary(object))
+            (super::operator_workloads::is_custom_resource_with_pods(object) || is_flagger_canary(object))
                 .then_some(object.yaml)
         })?;
         let message = format!(
@@ -33,7 +33,7 @@ pub(crate) fn unsimulated_operator_reports(objects: &[Object<'_>], apps: &[App<'
             object.display_name()
         );
         let fix = "read the cluster with --context NAME, which includes the objects that the operator creates";
-        Some(Gap::for_object(UnsimulatedKind::OperatorPods, object, message, fix).with_location(at.location()))
+        Some(Gap::for_object(UnsimulatedSubject::OperatorPods, object, message, fix).with_location(at.location()))
     };
     let is_unknown = |it: &&Object<'_>| {
         it.kind == Kind::Other && !NODE_MACHINE_API_GROUPS.iter().any(|group| it.api_version.contains(group))

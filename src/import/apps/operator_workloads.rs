@@ -30,7 +30,7 @@ const POD_CREATING_CR_SPEC_FIELDS: [&str; 13] = [
 ];
 
 /// Whether the object is a custom resource with a pod count and pod-related fields.
-pub(crate) fn is_operator_workload(object: &Object<'_>) -> bool {
+pub(crate) fn is_custom_resource_with_pods(object: &Object<'_>) -> bool {
     let spec = object.yaml.field("spec");
     object.kind == Kind::Other
         && declared_pod_count(object).is_some()
@@ -56,7 +56,11 @@ pub(crate) fn find_operator_workloads<'a>(objects: &[Object<'a>], apps: &[App<'a
     let app = |object: &Object<'a>| {
         Some(App::new(*object, WorkloadKind::StatefulSet, object.yaml.field("spec")?, declared_pod_count(object)?))
     };
-    objects.iter().filter(|object| is_operator_workload(object) && !is_run(object)).filter_map(app).collect_vec()
+    objects
+        .iter()
+        .filter(|object| is_custom_resource_with_pods(object) && !is_run(object))
+        .filter_map(app)
+        .collect_vec()
 }
 
 /// Whether a PodDisruptionBudget's selector appears to target a custom resource's pods: it mentions the resource's

@@ -12,7 +12,7 @@ use crate::import::output::tables::toml_string;
 use crate::import::syntax::tree::YamlRef;
 use crate::world::spec::WorkloadRole;
 
-struct StatefulProductMarkers {
+struct StatefulSoftwareMarkers {
     role: WorkloadRole,
     /// A phrase such as "a data store", which explains the inferred role in the generated scenario file.
     description: &'static str,
@@ -24,8 +24,8 @@ struct StatefulProductMarkers {
     env_vars: &'static [&'static str],
 }
 
-const STATEFUL_PRODUCTS: [StatefulProductMarkers; 2] = [
-    StatefulProductMarkers {
+const KNOWN_STATEFUL_SOFTWARE: [StatefulSoftwareMarkers; 2] = [
+    StatefulSoftwareMarkers {
         role: WorkloadRole::QuorumMember,
         description: "a quorum system",
         name_keywords: "etcd zookeeper vault openbao consul kafka redpanda nats cockroach cockroachdb galera sentinel \
@@ -33,7 +33,7 @@ const STATEFUL_PRODUCTS: [StatefulProductMarkers; 2] = [
         ports: &[2181, 2379, 2380, 2888, 4222, 8201, 8300, 9092, 26257, 26379],
         env_vars: &["ZOO_MY_ID", "KAFKA_BROKER_ID", "KAFKA_NODE_ID"],
     },
-    StatefulProductMarkers {
+    StatefulSoftwareMarkers {
         role: WorkloadRole::DataStore,
         description: "a data store",
         name_keywords: "postgres postgresql postgis pgvector timescaledb spilo mysql mysqld mariadb percona mssql \
@@ -103,7 +103,7 @@ fn infer_role(app: &App<'_>, purposes: &[PortPurpose], lookup: &ObjectIndex<'_>)
                 .then(|| InferredWorkloadRole::new(WorkloadRole::AddOn, "it runs in kube-system"))
         }
     };
-    role_from_stateful_product(app)
+    role_from_known_stateful_software(app)
         .or_else(|| role_from_pod_storage(app, lookup))
         .or_else(|| {
             reason_cannot_run_two_replicas(app, is_served)
@@ -114,27 +114,27 @@ fn infer_role(app: &App<'_>, purposes: &[PortPurpose], lookup: &ObjectIndex<'_>)
 
 /// Infers a role if a container or the workload's name indicates known stateful software, such as a database. Images
 /// are the strongest evidence.
-fn role_from_stateful_product(app: &App<'_>) -> Option<InferredWorkloadRole> {
+fn role_from_known_stateful_software(app: &App<'_>) -> Option<InferredWorkloadRole> {
     let is_own = |container: &YamlRef<'_>| {
         !name_contains_listed_word(image_name(*container), STATELESS_HELPER_NAME_KEYWORDS)
             && !name_contains_listed_word(container.text_at("name").unwrap_or_default(), STATELESS_HELPER_NAME_KEYWORDS)
     };
     let containers = app.containers().filter(is_own);
-    let by_image = |container: YamlRef<'_>| workload_role_from_product(product_name_from_image(container), "the image");
+    let by_image = |container: YamlRef<'_>| role_from_software_name(software_name_from_image(container), "the image");
     let by_program = |container: YamlRef<'_>| {
-        workload_role_from_product(container.items_at("command").next()?.text()?.rsplit('/').next()?, "the command")
+        role_from_software_name(container.items_at("command").next()?.text()?.rsplit('/').next()?, "the command")
     };
     let by_setting = |container: YamlRef<'_>| {
-        STATEFUL_PRODUCTS.iter().find_map(|products| role_from_port_or_env(container, products))
+        KNOWN_STATEFUL_SOFTWARE.iter().find_map(|products| role_from_port_or_env(container, products))
     };
     let by_kind = || {
         let is_custom = app.object.kind == Kind::Other;
         is_custom.then(|| {
-            workload_role_from_product(app.object.kind_name, "the kind")
-                .or_else(|| workload_role_from_product(app.object.api_group(), "the API group"))
+            role_from_software_name(app.object.kind_name, "the kind")
+                .or_else(|| role_from_software_name(app.object.api_group(), "the API group"))
         })?
     };
-    let by_name = || containers.clone().next().and_then(|_| workload_role_from_product(app.object.name, "the name"));
+    let by_name = || containers.clone().next().and_then(|_| role_from_software_name(app.object.name, "the name"));
     (containers.clone().find_map(by_image))
         .or_else(|| containers.clone().find_map(by_program))
         .or_else(|| containers.clone().find_map(by_setting))
@@ -143,7 +143,7 @@ fn role_from_stateful_product(app: &App<'_>) -> Option<InferredWorkloadRole> {
 }
 
 /// The name of a container's image, or of its repository for an image such as `mssql/server`.
-fn product_name_from_image(container: YamlRef<'_>) -> &str {
+fn software_name_from_image(container: YamlRef<'_>) -> &str {
     match image_name(container) {
         "server" => container.text_at("image").and_then(|image| image.rsplit('/').nth(1)).unwrap_or_default(),
         name => name,
@@ -152,22 +152,22 @@ fn product_name_from_image(container: YamlRef<'_>) -> &str {
 
 /// Infers a workload's role if `name` is that of a stateful product, such as a database. `name_source` says where the
 /// name was found, such as "the image".
-fn workload_role_from_product(name: &str, name_source: &str) -> Option<InferredWorkloadRole> {
+fn role_from_software_name(name: &str, name_source: &str) -> Option<InferredWorkloadRole> {
     if name_contains_listed_word(name, STATELESS_HELPER_NAME_KEYWORDS) {
         return None;
     }
     let is_database =
         || lowercase_words_of_name(name).last().is_some_and(|word| word.ends_with("db") || word == "database");
-    let known = STATEFUL_PRODUCTS.iter().find(|products| name_contains_listed_word(name, products.name_keywords));
+    let known = KNOWN_STATEFUL_SOFTWARE.iter().find(|products| name_contains_listed_word(name, products.name_keywords));
     let products = known.or_else(|| {
-        STATEFUL_PRODUCTS.iter().find(|products| products.role == WorkloadRole::DataStore && is_database())
+        KNOWN_STATEFUL_SOFTWARE.iter().find(|products| products.role == WorkloadRole::DataStore && is_database())
     })?;
     Some(InferredWorkloadRole::new(products.role, format!("{name_source} `{name}` indicates {}", products.description)))
 }
 
 /// Infers a workload's role if the container has a port or an environment variable typical of one of the stateful
 /// `products`.
-fn role_from_port_or_env(container: YamlRef<'_>, products: &StatefulProductMarkers) -> Option<InferredWorkloadRole> {
+fn role_from_port_or_env(container: YamlRef<'_>, products: &StatefulSoftwareMarkers) -> Option<InferredWorkloadRole> {
     let is_metrics = |port: &YamlRef<'_>| port.text_at("name").is_some_and(|name| name.contains("metrics"));
     let ports = container.items_at("ports").filter(|port| !is_metrics(port));
     let port = ports.filter_map(|port| port.u64_at("containerPort")).find(|port| products.ports.contains(port));

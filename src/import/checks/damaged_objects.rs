@@ -15,7 +15,7 @@ use crate::import::syntax::tree::{YamlRef, YamlValue};
 use crate::import::syntax::unrendered;
 
 /// Built-in kinds that affect an upgrade, each with its current `apiVersion`.
-const CORE_KINDS: [(&str, &str); 11] = [
+const UPGRADE_RELEVANT_BUILT_IN_KINDS: [(&str, &str); 11] = [
     ("Deployment", "apps/v1"),
     ("StatefulSet", "apps/v1"),
     ("DaemonSet", "apps/v1"),
@@ -29,7 +29,7 @@ const CORE_KINDS: [(&str, &str); 11] = [
     ("HorizontalPodAutoscaler", "autoscaling/v2"),
 ];
 
-/// The kinds of the API groups `apps` and `policy` that are not in [`CORE_KINDS`].
+/// The kinds of the API groups `apps` and `policy` that are not in [`UPGRADE_RELEVANT_BUILT_IN_KINDS`].
 const OTHER_APPS_AND_POLICY_API_KINDS: [&str; 3] = ["ControllerRevision", "PodSecurityPolicy", "Eviction"];
 
 const MISSING_FIELD_HELP_TEXT: &str = "add the missing field, or restore the file if it is truncated";
@@ -98,10 +98,10 @@ fn lacks_required_name(object: &Object<'_>) -> bool {
     if !object.name.is_empty() || object.yaml.get("metadata.generateName").is_some() {
         return false;
     }
-    let is_built_in = CORE_KINDS.iter().any(|(_, api)| api_group(api) == object.api_group());
+    let is_built_in = UPGRADE_RELEVANT_BUILT_IN_KINDS.iter().any(|(_, api)| api_group(api) == object.api_group());
     let only_header =
         object.yaml.map_entries().all(|(key, _)| matches!(key, "apiVersion" | "kind" | "metadata" | "items"));
-    is_built_in && (only_header || CORE_KINDS.iter().any(|(kind, _)| *kind == object.kind_name))
+    is_built_in && (only_header || UPGRADE_RELEVANT_BUILT_IN_KINDS.iter().any(|(kind, _)| *kind == object.kind_name))
 }
 
 fn api_group(api_version: &str) -> &str {
@@ -110,7 +110,8 @@ fn api_group(api_version: &str) -> &str {
 
 /// Suggests a fix if the API server would not recognize the combination of `apiVersion` and `kind`.
 fn suggest_api_version_or_kind_fix(object: &Object<'_>) -> Option<String> {
-    let meant = CORE_KINDS.into_iter().find(|(kind, _)| kind.eq_ignore_ascii_case(object.kind_name));
+    let meant =
+        UPGRADE_RELEVANT_BUILT_IN_KINDS.into_iter().find(|(kind, _)| kind.eq_ignore_ascii_case(object.kind_name));
     let Some((kind, api)) = meant else {
         let is_unknown = matches!(object.api_group(), "apps" | "policy")
             && !OTHER_APPS_AND_POLICY_API_KINDS.contains(&object.kind_name);
@@ -163,7 +164,8 @@ fn first_missing_required_field(object: &Object<'_>, files: &InputFiles) -> Opti
     let yaml = object.yaml;
     // An object with a `status` is complete: the API server accepted it, and kubectl prints `status` last.
     let is_live = yaml.field("status").is_some_and(|status| status.map_entries().next().is_some());
-    let needs_spec = is_workload_kind(object.kind) || CORE_KINDS.iter().any(|(kind, _)| *kind == object.kind_name);
+    let needs_spec = is_workload_kind(object.kind)
+        || UPGRADE_RELEVANT_BUILT_IN_KINDS.iter().any(|(kind, _)| *kind == object.kind_name);
     if is_live || !needs_spec || matches!(object.kind, Kind::Node | Kind::Other | Kind::Irrelevant) {
         return None;
     }

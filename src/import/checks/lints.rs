@@ -1,7 +1,7 @@
 //! Warns about manifests that the API server would reject, now or after the upgrade. They are still imported.
 
 use crate::base::Version;
-use crate::import::apps::operator_workloads::is_operator_workload;
+use crate::import::apps::operator_workloads::is_custom_resource_with_pods;
 use crate::import::message::{Message, code};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
@@ -74,7 +74,7 @@ fn warn_about_quoted_numbers(yaml: YamlRef<'_>, file_names: &[String], warnings:
 pub(crate) fn warn_if_no_workloads(objects: &[Object<'_>], warnings: &mut Vec<Message>) {
     let has = |kind: Kind| objects.iter().any(|object| object.kind == kind);
     let pods = [Kind::Deployment, Kind::ReplicaSet, Kind::StatefulSet, Kind::DaemonSet, Kind::Pod, Kind::Job];
-    if !pods.into_iter().any(has) && !objects.iter().any(is_operator_workload) {
+    if !pods.into_iter().any(has) && !objects.iter().any(is_custom_resource_with_pods) {
         let text = "the input contains no workloads, so the scenario covers only the control plane and the nodes";
         let help = "include the manifests of your Deployments, StatefulSets and DaemonSets";
         warnings.push(Message::warning(code::DOUBTFUL, "", text).with_help(help));

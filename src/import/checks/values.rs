@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use crate::config::Resource;
 use crate::config::quantity::span;
-use crate::import::apps::operator_workloads::is_operator_workload;
+use crate::import::apps::operator_workloads::is_custom_resource_with_pods;
 use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, is_workload_kind};
@@ -192,7 +192,7 @@ fn find_invalid_values<'a>(object: &Object<'a>) -> Vec<InvalidValue<'a>> {
         |key| matches!(key, "nodeDrainTimeout" | "drainTimeout").then_some(ExpectedFieldType::Duration)
     } else if is_keda {
         |key| matches!(key, "minReplicaCount" | "maxReplicaCount").then_some(ExpectedFieldType::Count)
-    } else if is_operator_workload(object) {
+    } else if is_custom_resource_with_pods(object) {
         // A custom resource's schema is unknown, so check only its container-style `cpu` and `memory` fields.
         |key| matches!(key, "cpu" | "memory").then(|| ExpectedFieldType::for_resource_name(key))
     } else {

@@ -8,7 +8,7 @@ use crate::import::objects::{Object, labels_at};
 use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::output::tables::{Origin, Sourced, TomlLine, UnsupportedField, toml_int_or_percent};
 use crate::import::syntax::tree::{Location, YamlRef};
-use crate::import::syntax::versions::parse_version_and_has_patch;
+use crate::import::syntax::versions::parse_version_with_optional_patch;
 
 pub(super) fn read_capi_cluster(objects: &[Object<'_>]) -> Cluster {
     let of = |kind: Kind| objects.iter().filter(move |object| object.kind == kind);
@@ -68,7 +68,7 @@ fn cluster_api_strategy() -> UpgradeTool {
 /// component.
 fn record_lowest_k8s_version(cluster: &mut Cluster, version_field: Option<YamlRef<'_>>) {
     let Some(version_field) = version_field else { return };
-    let Some((found, _)) = version_field.text().and_then(parse_version_and_has_patch) else {
+    let Some((found, _)) = version_field.text().and_then(parse_version_with_optional_patch) else {
         return cluster.unsupported_fields.push(unsubstituted_variable_report("version", version_field.location()));
     };
     if cluster.version.as_ref().is_none_or(|known| found < known.value) {

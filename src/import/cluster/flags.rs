@@ -10,7 +10,7 @@ use crate::world::spec::MAX_CONTROLLER_FLAG_VALUE;
 const CONTROLLER_MANAGER_ALIASES: [&str; 3] = ["kube-controller-manager", "controllerManager", "kubeControllerManager"];
 
 /// The controller manager's rate and concurrency flags. Their scenario keys have underscores in place of hyphens.
-const CONTROLLER_LIMIT_FLAGS: [&str; 8] = [
+const CONTROLLER_MANAGER_RATE_FLAGS: [&str; 8] = [
     "kube-api-qps",
     "kube-api-burst",
     "concurrent-deployment-syncs",
@@ -39,7 +39,7 @@ const COMPONENT_DURATION_FLAGS: [(&str, &str, &str); 11] = [
 /// Copies one flag of a control-plane component into the cluster's settings, if the simulator models that flag.
 fn record_control_plane_flag(cluster: &mut Cluster, component: &str, name: &str, value: &str, location: Location) {
     // Read rate limit flags only from the controller manager: kube-scheduler has flags with the same names.
-    if CONTROLLER_MANAGER_ALIASES.contains(&component) && CONTROLLER_LIMIT_FLAGS.contains(&name) {
+    if CONTROLLER_MANAGER_ALIASES.contains(&component) && CONTROLLER_MANAGER_RATE_FLAGS.contains(&name) {
         record_rate_limit_flag(cluster, name, value.trim(), location);
     } else {
         record_duration_flag(cluster, name, value.trim(), location);

@@ -10,7 +10,7 @@ use crate::import::objects::{Object, labels_at};
 use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::output::tables::{Origin, Sourced, TomlLine, UnsupportedField, toml_int_or_percent, toml_string};
 use crate::import::syntax::tree::YamlRef;
-use crate::import::syntax::versions::parse_version_and_has_patch;
+use crate::import::syntax::versions::parse_version_with_optional_patch;
 
 /// The node label that names an instance group.
 const INSTANCE_GROUP_LABEL: &str = "kops.k8s.io/instancegroup";
@@ -28,7 +28,7 @@ pub(super) fn read_kops_cluster(objects: &[Object<'_>]) -> Cluster {
         };
         if objects.iter().any(is_kops_node) {
             let tool = UpgradeTool::assumed("kops", "the nodes have kOps instance group labels");
-            let setting_lines = zero_surge_line_if_not_aws(None, objects).into_iter().collect_vec();
+            let setting_lines = zero_max_surge_setting_if_not_aws(None, objects).into_iter().collect_vec();
             cluster.strategy = Some(UpgradeTool { setting_lines, ..tool });
         }
         return cluster;
@@ -70,7 +70,7 @@ fn read_kops_cluster_spec(cluster: &mut Cluster, object: &Object<'_>) {
         let count = Sourced::from_input(members.clamp(1, 9), etcd.location());
         cluster.control_plane = Some(ControlPlaneNodes { count, zone_count: None, allocatable: None });
         if let Some((found, location)) =
-            etcd.get("version").and_then(|at| Some((parse_version_and_has_patch(at.text()?)?.0, at.location())))
+            etcd.get("version").and_then(|at| Some((parse_version_with_optional_patch(at.text()?)?.0, at.location())))
         {
             cluster.add_cluster_table_key("etcd.version.from", toml_string(&found.to_string()), location);
         }
@@ -189,13 +189,13 @@ fn kops_rolling_update_defaults(
     cluster.unsupported_fields.append(&mut defaults.unsupported_fields);
     let mut rows = defaults.upgrade_tool.map_or_else(Vec::new, |tool| tool.setting_lines);
     if !rows.iter().any(|row| row.key == "max_surge") {
-        rows.extend(zero_surge_line_if_not_aws(definition, objects).filter(|_| tool.name.value == "kops"));
+        rows.extend(zero_max_surge_setting_if_not_aws(definition, objects).filter(|_| tool.name.value == "kops"));
     }
     rows
 }
 
 /// Returns the scenario line `max_surge = 0` if the Cluster, or else a Node, names a cloud other than AWS.
-fn zero_surge_line_if_not_aws(definition: Option<&Object<'_>>, objects: &[Object<'_>]) -> Option<TomlLine> {
+fn zero_max_surge_setting_if_not_aws(definition: Option<&Object<'_>>, objects: &[Object<'_>]) -> Option<TomlLine> {
     let of_node =
         || objects.iter().filter(|object| object.kind == Kind::Node).find_map(|node| node.yaml.get("spec.providerID"));
     let provider = definition.and_then(|object| object.yaml.get("spec.cloudProvider")).or_else(of_node)?;

@@ -32,7 +32,7 @@ pub(crate) fn assign_pool_upgrade_settings(
             Some(tool) => {
                 let name =
                     TomlLine { key: "name".to_owned(), value: toml_string(name), origin: tool.name.origin.clone() };
-                pool.lines.extend(std::iter::once(name).chain(settings).map(with_strategy_key_prefix));
+                pool.lines.extend(std::iter::once(name).chain(settings).map(prefix_key_with_strategy));
             }
             None => followers.push((pool, settings)),
         }
@@ -45,13 +45,13 @@ pub(crate) fn assign_pool_upgrade_settings(
     });
     let is_own = |row: &TomlLine| !shared.iter().any(|other| other.key == row.key);
     for (pool, settings) in followers {
-        pool.lines.extend(settings.into_iter().filter(is_own).map(with_strategy_key_prefix));
+        pool.lines.extend(settings.into_iter().filter(is_own).map(prefix_key_with_strategy));
     }
     strategy.lines.retain(is_own);
     strategy.lines.extend(shared);
 }
 
-fn with_strategy_key_prefix(row: TomlLine) -> TomlLine {
+fn prefix_key_with_strategy(row: TomlLine) -> TomlLine {
     TomlLine { key: format!("strategy.{}", row.key), ..row }
 }
 

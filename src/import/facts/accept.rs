@@ -4,26 +4,26 @@ use super::{FactsFile, did_you_mean_hint};
 use crate::base::Collect;
 use crate::config::escaped;
 use crate::import::message::Message;
-use crate::import::output::gaps::ReportedGap;
+use crate::import::output::gaps::GapWithFormattedLocation;
 use crate::import::output::tables::{ScenarioTable, toml_string};
 
 /// The id prefixes of the reported upgrade problems (findings) that a user can mark as accepted.
-const ACCEPTABLE_FINDING_ID_PREFIXES: [&str; 3] = ["blocks", "outage", "errors"];
+const SUPPRESSIBLE_FINDING_ID_PREFIXES: [&str; 3] = ["blocks", "outage", "errors"];
 
 impl FactsFile {
     /// Sets `accept` in the scenario's top-level table. `workloads` are given as `NAMESPACE/NAME`.
     ///
     /// Returns a warning for each id that matches nothing. Unlike with `--accept`, that is not an error: fixing an
     /// accepted problem must not fail the next run.
-    pub(crate) fn add_accepted_issue_ids(
+    pub(crate) fn add_accepted_problem_ids(
         &self,
         top_level_table: &mut ScenarioTable,
-        gaps: &[ReportedGap],
+        gaps: &[GapWithFormattedLocation],
         workloads: &[String],
     ) -> Vec<Message> {
         let Some(first) = self.accepted_issues.first() else { return Vec::new() };
         let findings =
-            workloads.iter().flat_map(|name| ACCEPTABLE_FINDING_ID_PREFIXES.map(|prefix| format!("{prefix}:{name}")));
+            workloads.iter().flat_map(|name| SUPPRESSIBLE_FINDING_ID_PREFIXES.map(|prefix| format!("{prefix}:{name}")));
         let known = gaps.iter().map(|gap| gap.id.clone()).chain(findings).collect_set();
         let (mut lines, mut warnings) = (String::new(), Vec::new());
         for entry in &self.accepted_issues {
@@ -35,14 +35,14 @@ impl FactsFile {
             // input that has since been fixed.
             let prefix = entry.id.split(':').next();
             let is_finding =
-                |id: &str| ACCEPTABLE_FINDING_ID_PREFIXES.iter().any(|prefix| id.split(':').next() == Some(prefix));
+                |id: &str| SUPPRESSIBLE_FINDING_ID_PREFIXES.iter().any(|prefix| id.split(':').next() == Some(prefix));
             let similar =
                 known.iter().map(String::as_str).filter(|id| id.split(':').next() == prefix || !is_finding(id));
             let help = did_you_mean_hint(&entry.id, similar).unwrap_or_else(|| {
                 format!(
                     "remove the entry, or use the id of a gap or of a finding (KIND:NAMESPACE/NAME, where KIND is one \
                      of {})",
-                    ACCEPTABLE_FINDING_ID_PREFIXES.join(", ")
+                    SUPPRESSIBLE_FINDING_ID_PREFIXES.join(", ")
                 )
             });
             let text = format!("\"{}\" matches no gap or workload of the input, so it accepts nothing", entry.id);

@@ -13,7 +13,7 @@ use crate::import::output::tables::{Origin, TomlLine, toml_string};
 
 const TRAFFIC_KEY_PREFIX: &str = "traffic.";
 /// The `from` value of clients that run inside the cluster but not in an imported workload.
-const IN_CLUSTER_CLIENT_POOL_REF: &str = "pool:clients";
+const CLIENT_NODE_POOL_SOURCE: &str = "pool:clients";
 
 /// A group of simulated clients, with one TOML line per key so that each value records its own source.
 struct ClientGroup {
@@ -118,7 +118,7 @@ impl UserOverridesByWorkload<'_> {
                 |group: &ClientGroup| group.line_with_key("rps").is_some_and(|row| row.value.parse() != Ok(0.0));
             for group in groups.into_iter().filter(sends) {
                 needs_pool |=
-                    group.line_with_key("from").is_some_and(|row| row.value == toml_string(IN_CLUSTER_CLIENT_POOL_REF));
+                    group.line_with_key("from").is_some_and(|row| row.value == toml_string(CLIENT_NODE_POOL_SOURCE));
                 app.table.lines.extend(group.into_toml_lines());
                 app.table.hint = None;
             }
@@ -141,7 +141,7 @@ fn client_groups_with_overrides(
     if let Some(rate) = rate.first() {
         if groups.iter().all(|group| group.calling_workload_name().is_some()) {
             let name = names.allocate_first_unused(&["users"]);
-            groups.push(ClientGroup::new(name, IN_CLUSTER_CLIENT_POOL_REF, stated.clone()));
+            groups.push(ClientGroup::new(name, CLIENT_NODE_POOL_SOURCE, stated.clone()));
         }
         let non_workload_groups =
             groups.iter_mut().filter(|group| group.calling_workload_name().is_none()).collect_vec();

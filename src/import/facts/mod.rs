@@ -28,7 +28,7 @@ pub(super) struct FactsFile {
     pub(super) file: String,
     workloads: Vec<WorkloadOverrides>,
     objective: Vec<TomlLine>,
-    accepted_issues: Vec<AcceptedIssueEntry>,
+    accepted_issues: Vec<AcceptedProblem>,
 }
 
 /// User-supplied values for one workload: a `[workload."NAMESPACE/NAME"]` table of the facts file.
@@ -60,7 +60,7 @@ struct WorkloadRef {
 /// An entry of the facts file's `[accept]` table: the id of an accepted finding or piece of unsimulated input, and the
 /// reason.
 #[derive(Clone, Debug)]
-struct AcceptedIssueEntry {
+struct AcceptedProblem {
     id: String,
     reason: String,
     location: Location,
@@ -68,7 +68,7 @@ struct AcceptedIssueEntry {
 
 impl FactsFile {
     /// Returns the scenario's `[objective]` table (the limits that the upgrade must meet), if the user set any limits.
-    pub(super) fn objective_toml_table(&self) -> Option<ScenarioTable> {
+    pub(super) fn upgrade_limits_table(&self) -> Option<ScenarioTable> {
         (!self.objective.is_empty())
             .then(|| ScenarioTable { lines: self.objective.clone(), ..ScenarioTable::new("[objective]") })
     }

@@ -1,6 +1,6 @@
 //! Parses a facts file (user-supplied values that manifests lack), and reports all its errors at once.
 
-use super::{AcceptedIssueEntry, CallerOverrides, FactsFile, WorkloadOverrides, WorkloadRef};
+use super::{AcceptedProblem, CallerOverrides, FactsFile, WorkloadOverrides, WorkloadRef};
 use crate::base::{Collect, Span};
 use crate::config::printed::printed_value;
 use crate::config::quantity::MAX_DURATION;
@@ -18,7 +18,7 @@ const NO_LIMIT_KEYWORD: &str = "any";
 
 /// The type of value that a key accepts in the facts file (user-supplied workload settings).
 #[derive(Clone, Copy, Debug)]
-enum ValueType {
+enum SettingValueType {
     Choice(&'static [&'static str]),
     Role,
     Bool,
@@ -32,63 +32,64 @@ enum ValueType {
     Distribution,
     Invariants,
     /// A value of the inner type, or [`NO_LIMIT_KEYWORD`] for no limit.
-    OrUnlimited(&'static ValueType),
+    OrUnlimited(&'static SettingValueType),
 }
 
-const DURATION_VALUE_TYPE: ValueType = ValueType::Duration { min: Span::ZERO };
-const POSITIVE_DURATION_VALUE_TYPE: ValueType = ValueType::Duration { min: Span::millis(1) };
-const COUNT_OR_UNLIMITED_TYPE: ValueType = ValueType::OrUnlimited(&ValueType::Count { max: i64::MAX as u64 });
+const DURATION_VALUE_TYPE: SettingValueType = SettingValueType::Duration { min: Span::ZERO };
+const POSITIVE_DURATION_VALUE_TYPE: SettingValueType = SettingValueType::Duration { min: Span::millis(1) };
+const COUNT_OR_UNLIMITED_TYPE: SettingValueType =
+    SettingValueType::OrUnlimited(&SettingValueType::Count { max: i64::MAX as u64 });
 
-const POD_LIFECYCLE_SETTING_TYPES: &[(&str, ValueType)] = &[
-    ("role", ValueType::Role),
-    ("start_up", ValueType::Distribution),
-    ("on_sigterm", ValueType::Choice(&["exit", "close-idle", "drain", "ignore"])),
+const POD_LIFECYCLE_SETTING_TYPES: &[(&str, SettingValueType)] = &[
+    ("role", SettingValueType::Role),
+    ("start_up", SettingValueType::Distribution),
+    ("on_sigterm", SettingValueType::Choice(&["exit", "close-idle", "drain", "ignore"])),
     ("pre_stop", DURATION_VALUE_TYPE),
-    ("latency", ValueType::Distribution),
-    ("image_pull", ValueType::Distribution),
+    ("latency", SettingValueType::Distribution),
+    ("image_pull", SettingValueType::Distribution),
     ("max_exposed", DURATION_VALUE_TYPE),
 ];
-const CLIENT_SETTING_TYPES: &[(&str, ValueType)] = &[
-    ("rps", ValueType::Rate),
-    ("connections", ValueType::Choice(&["new", "keep-alive", "kept-alive"])),
-    ("idempotent", ValueType::Bool),
-    ("retries", ValueType::Count { max: 100 }),
+const CLIENT_SETTING_TYPES: &[(&str, SettingValueType)] = &[
+    ("rps", SettingValueType::Rate),
+    ("connections", SettingValueType::Choice(&["new", "keep-alive", "kept-alive"])),
+    ("idempotent", SettingValueType::Bool),
+    ("retries", SettingValueType::Count { max: 100 }),
     ("timeout", POSITIVE_DURATION_VALUE_TYPE),
 ];
-const OBJECTIVE_SETTING_TYPES: &[(&str, ValueType)] = &[
-    ("completion", ValueType::Choice(&["must-complete", "may-stop-safely"])),
+const UPGRADE_LIMIT_SETTING_TYPES: &[(&str, SettingValueType)] = &[
+    ("completion", SettingValueType::Choice(&["must-complete", "may-stop-safely"])),
     ("max_lost", COUNT_OR_UNLIMITED_TYPE),
-    ("max_exposed", ValueType::OrUnlimited(&DURATION_VALUE_TYPE)),
+    ("max_exposed", SettingValueType::OrUnlimited(&DURATION_VALUE_TYPE)),
     ("quorum_breaks", COUNT_OR_UNLIMITED_TYPE),
-    ("max_api_gap", ValueType::OrUnlimited(&DURATION_VALUE_TYPE)),
-    ("max_api_degraded", ValueType::OrUnlimited(&DURATION_VALUE_TYPE)),
-    ("laws", ValueType::Invariants),
+    ("max_api_gap", SettingValueType::OrUnlimited(&DURATION_VALUE_TYPE)),
+    ("max_api_degraded", SettingValueType::OrUnlimited(&DURATION_VALUE_TYPE)),
+    ("laws", SettingValueType::Invariants),
 ];
 /// The limits on an upgrade that users may set only in the `[objective]` table itself, and not separately for each
 /// number of faults in `[objective.faults.N]`.
-const TOP_LEVEL_OBJECTIVE_KEYS: &[(&str, ValueType)] =
-    &[("max_duration", ValueType::OrUnlimited(&POSITIVE_DURATION_VALUE_TYPE))];
+const TOP_LEVEL_UPGRADE_LIMIT_TYPES: &[(&str, SettingValueType)] =
+    &[("max_duration", SettingValueType::OrUnlimited(&POSITIVE_DURATION_VALUE_TYPE))];
 
-impl ValueType {
+impl SettingValueType {
     fn report_type_mismatch(self, item: &Item<'_>) {
         let choice = |item: &Item<'_>, names: &mut dyn Iterator<Item = &'static str>| {
             item.choice(&names.map(|name| (name, ())).collect_vec());
         };
         match self {
-            ValueType::Choice(names) => choice(item, &mut names.iter().copied()),
-            ValueType::Role => _ = item.choice(&WorkloadRole::roles_with_names()),
-            ValueType::Bool => _ = item.bool(),
-            ValueType::Rate => _ = item.rate(),
-            ValueType::Count { max } => _ = item.u64(0..=max),
-            ValueType::Duration { min } => _ = item.span_within(min..=MAX_DURATION),
-            ValueType::Distribution => _ = item.dist(),
-            ValueType::Invariants => {
+            SettingValueType::Choice(names) => choice(item, &mut names.iter().copied()),
+            SettingValueType::Role => _ = item.choice(&WorkloadRole::roles_with_names()),
+            SettingValueType::Bool => _ = item.bool(),
+            SettingValueType::Rate => _ = item.rate(),
+            SettingValueType::Count { max } => _ = item.u64(0..=max),
+            SettingValueType::Duration { min } => _ = item.span_within(min..=MAX_DURATION),
+            SettingValueType::Distribution => _ = item.dist(),
+            SettingValueType::Invariants => {
                 item.items()
                     .iter()
                     .for_each(|name| choice(name, &mut laws::CATALOG.iter().map(laws::BuiltinInvariant::name)));
             }
-            ValueType::OrUnlimited(_) if item.is_string() && item.string() == Some(NO_LIMIT_KEYWORD) => {}
-            ValueType::OrUnlimited(inner) => inner.report_type_mismatch(item),
+            SettingValueType::OrUnlimited(_) if item.is_string() && item.string() == Some(NO_LIMIT_KEYWORD) => {}
+            SettingValueType::OrUnlimited(inner) => inner.report_type_mismatch(item),
         }
     }
 }
@@ -130,19 +131,26 @@ impl FactsParser<'_> {
     fn parse_root(&self, mut reader: Reader<'_>) -> FactsFile {
         let _ = reader.optional("schema").u32(FACTS_SCHEMA_VERSION..=FACTS_SCHEMA_VERSION);
         let (workloads, accept) = (reader.optional("workload").entries(), reader.optional("accept").entries());
-        let objective = reader.optional("objective").table().map(|reader| self.parse_objective(reader));
+        let objective = reader.optional("objective").table().map(|reader| self.parse_upgrade_limits(reader));
         reader.finish();
         FactsFile {
             file: String::new(),
             workloads: workloads.iter().filter_map(|(key, item)| self.parse_workload(key, item)).collect_vec(),
             objective: objective.unwrap_or_default(),
-            accepted_issues: accept.iter().filter_map(|(key, item)| self.parse_accept_entry(key, item)).collect_vec(),
+            accepted_issues: accept
+                .iter()
+                .filter_map(|(key, item)| self.parse_accepted_problem(key, item))
+                .collect_vec(),
         }
     }
 
     /// Validates each of `keys` that the table has, and returns it as a scenario `key = value` line.
-    fn parse_keys_to_toml_lines(&self, reader: &mut Reader<'_>, keys: &[(&'static str, ValueType)]) -> Vec<TomlLine> {
-        let row = |(key, kind): &(&'static str, ValueType)| {
+    fn parse_keys_to_toml_lines(
+        &self,
+        reader: &mut Reader<'_>,
+        keys: &[(&'static str, SettingValueType)],
+    ) -> Vec<TomlLine> {
+        let row = |(key, kind): &(&'static str, SettingValueType)| {
             let item = reader.optional(key);
             kind.report_type_mismatch(&item);
             let origin = Origin::Taken(self.location(item.place()));
@@ -168,7 +176,9 @@ impl FactsParser<'_> {
         let name = self.parse_workload_ref(key)?;
         let mut reader = item.table()?;
         let mut process = self.parse_keys_to_toml_lines(&mut reader, POD_LIFECYCLE_SETTING_TYPES);
-        process.extend(reader.optional("replication").table().into_iter().flat_map(|it| self.parse_replication(it)));
+        process.extend(
+            reader.optional("replication").table().into_iter().flat_map(|it| self.parse_replication_settings(it)),
+        );
         let clients = self.parse_client_settings(&mut reader, &[]);
         let caller = |(key, item): &(&Key, Item<'_>)| {
             let name = self.parse_workload_ref(key)?;
@@ -183,7 +193,7 @@ impl FactsParser<'_> {
     }
 
     /// Reads a workload's `replication` table, which has the same settings as in a scenario.
-    fn parse_replication(&self, mut reader: Reader<'_>) -> Vec<TomlLine> {
+    fn parse_replication_settings(&self, mut reader: Reader<'_>) -> Vec<TomlLine> {
         let values = crate::config::read(&REPLICATION_SETTINGS_SCHEMA, &mut reader);
         let row = |(key, value): (&str, &str)| TomlLine {
             key: format!("replication.{key}"),
@@ -210,15 +220,15 @@ impl FactsParser<'_> {
         rows
     }
 
-    fn parse_objective(&self, mut reader: Reader<'_>) -> Vec<TomlLine> {
-        let mut rows = self.parse_keys_to_toml_lines(&mut reader, OBJECTIVE_SETTING_TYPES);
-        rows.extend(self.parse_keys_to_toml_lines(&mut reader, TOP_LEVEL_OBJECTIVE_KEYS));
+    fn parse_upgrade_limits(&self, mut reader: Reader<'_>) -> Vec<TomlLine> {
+        let mut rows = self.parse_keys_to_toml_lines(&mut reader, UPGRADE_LIMIT_SETTING_TYPES);
+        rows.extend(self.parse_keys_to_toml_lines(&mut reader, TOP_LEVEL_UPGRADE_LIMIT_TYPES));
         for (key, item) in reader.optional("faults").entries() {
             if !matches!(key.name.as_bytes(), [b'1'..=b'9']) {
                 let help = "use a number from 1 to 9, as in [objective.faults.1]";
                 self.report_error(key.place, format!("`{}` is not a number of faults", key.name), help);
             } else if let Some(mut reader) = item.table() {
-                let own = self.parse_keys_to_toml_lines(&mut reader, OBJECTIVE_SETTING_TYPES).into_iter();
+                let own = self.parse_keys_to_toml_lines(&mut reader, UPGRADE_LIMIT_SETTING_TYPES).into_iter();
                 rows.extend(own.map(|row| TomlLine { key: format!("faults.{}.{}", key.name, row.key), ..row }));
                 reader.finish();
             }
@@ -227,16 +237,12 @@ impl FactsParser<'_> {
         rows
     }
 
-    fn parse_accept_entry(&self, key: &Key, item: &Item<'_>) -> Option<AcceptedIssueEntry> {
+    fn parse_accepted_problem(&self, key: &Key, item: &Item<'_>) -> Option<AcceptedProblem> {
         let reason = item.is_string().then(|| item.string()).flatten().map(str::trim).filter(|text| !text.is_empty());
         if reason.is_none() {
             let help = "write \"ID\" = \"REASON\", with both in quotes";
             self.report_error(key.place, format!("accepting `{}` needs a reason", key.name), help);
         }
-        Some(AcceptedIssueEntry {
-            id: key.name.clone(),
-            reason: reason?.to_owned(),
-            location: self.location(key.place),
-        })
+        Some(AcceptedProblem { id: key.name.clone(), reason: reason?.to_owned(), location: self.location(key.place) })
     }
 }

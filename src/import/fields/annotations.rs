@@ -3,7 +3,7 @@
 //! An annotation with a known prefix but no rule is treated as an unknown field. Other prefixes are ignored.
 
 use super::rule::{
-    FieldRule, FieldRuleSet, irrelevant_fields, prefixed_keys_rule, simulated_fields, unclassified_fields,
+    FieldRule, FieldRuleSet, irrelevant_fields, prefixed_keys_rule, simulated_fields_rule, unclassified_fields_rule,
     unsupported_harmless_fields, unsupported_risky_fields,
 };
 
@@ -13,7 +13,7 @@ const OTHER_ANNOTATIONS_RULE: FieldRule =
 const SET_LOAD_BALANCER_HINT: &str = "set `load_balancer` in the imported scenario";
 
 pub(super) const POD_ANNOTATION_RULES: FieldRuleSet = &[
-    simulated_fields("karpenter.sh/do-not-disrupt cluster-autoscaler.kubernetes.io/safe-to-evict"),
+    simulated_fields_rule("karpenter.sh/do-not-disrupt cluster-autoscaler.kubernetes.io/safe-to-evict"),
     unsupported_risky_fields(
         "karpenter.sh/do-not-evict",
         "older versions of Karpenter do not replace a node that runs such a pod",
@@ -21,7 +21,7 @@ pub(super) const POD_ANNOTATION_RULES: FieldRuleSet = &[
     )
     .report_only_when(|field| field.is_enabled()),
     irrelevant_fields("cluster-autoscaler.kubernetes.io/*", "it affects only scaling, not the drains of an upgrade"),
-    simulated_fields(
+    simulated_fields_rule(
         "sidecar.istio.io/inject sidecar.istio.io/nativeSidecar *linkerd.io/proxy-enable-native-sidecar \
          config.alpha.linkerd.io/proxy-wait-before-exit-seconds",
     ),
@@ -51,12 +51,12 @@ pub(super) const POD_ANNOTATION_RULES: FieldRuleSet = &[
         "describe the sidecar with `sidecar` in the imported scenario",
     )
     .report_only_when(|field| field.is_enabled()),
-    unclassified_fields("karpenter.sh/* sidecar.istio.io/* config.alpha.linkerd.io/* config.beta.linkerd.io/*"),
+    unclassified_fields_rule("karpenter.sh/* sidecar.istio.io/* config.alpha.linkerd.io/* config.beta.linkerd.io/*"),
     OTHER_ANNOTATIONS_RULE,
 ];
 
 pub(super) const NODE_ANNOTATION_RULES: FieldRuleSet = &[
-    simulated_fields("karpenter.sh/do-not-disrupt"),
+    simulated_fields_rule("karpenter.sh/do-not-disrupt"),
     irrelevant_fields(
         "karpenter.sh/do-not-consolidate cluster-autoscaler.kubernetes.io/*",
         "it affects only scaling, not the drains of an upgrade",
@@ -66,7 +66,7 @@ pub(super) const NODE_ANNOTATION_RULES: FieldRuleSet = &[
          karpenter.sh/stored-version-migrated",
         "bookkeeping of Karpenter",
     ),
-    unclassified_fields("karpenter.sh/*"),
+    unclassified_fields_rule("karpenter.sh/*"),
     OTHER_ANNOTATIONS_RULE,
 ];
 
@@ -83,7 +83,9 @@ pub(super) const SERVICE_ANNOTATION_RULES: FieldRuleSet = &[
     prefixed_keys_rule("service.beta.kubernetes.io/aws-load-balancer-*", AWS_LB_ANNOTATION_RULES),
     prefixed_keys_rule("service.beta.kubernetes.io/azure-*", AZURE_LB_ANNOTATION_RULES),
     prefixed_keys_rule("alb.ingress.kubernetes.io/*", ALB_ANNOTATION_RULES),
-    simulated_fields("*cloud.google.com/backend-config *.io/load-balancer-type *.com/load-balancer-type *.com/l4-rbs"),
+    simulated_fields_rule(
+        "*cloud.google.com/backend-config *.io/load-balancer-type *.com/load-balancer-type *.com/l4-rbs",
+    ),
     unsupported_harmless_fields(
         "service.kubernetes.io/topology-mode service.kubernetes.io/topology-aware-hints",
         "the real Service prefers endpoints in the client's zone",
@@ -108,7 +110,7 @@ pub(super) const INGRESS_ANNOTATION_RULES: FieldRuleSet = &[
 /// Rules for the `aws-load-balancer-*` annotations of a Service. Sources: cloud-provider-aws and
 /// aws-load-balancer-controller.
 const AWS_LB_ANNOTATION_RULES: FieldRuleSet = &[
-    simulated_fields(
+    simulated_fields_rule(
         "connection-draining-* healthcheck-healthy-threshold healthcheck-interval healthcheck-timeout \
          healthcheck-unhealthy-threshold nlb-target-type target-group-attributes type",
     ),
@@ -131,7 +133,7 @@ const AWS_LB_ANNOTATION_RULES: FieldRuleSet = &[
 ];
 
 const AZURE_LB_ANNOTATION_RULES: FieldRuleSet = &[
-    simulated_fields("load-balancer-health-probe-interval load-balancer-health-probe-num-of-probe"),
+    simulated_fields_rule("load-balancer-health-probe-interval load-balancer-health-probe-num-of-probe"),
     unsupported_harmless_fields(
         "load-balancer-health-probe-*",
         "the simulated health check passes whenever its target can serve",
@@ -145,7 +147,7 @@ const AZURE_LB_ANNOTATION_RULES: FieldRuleSet = &[
 ];
 
 const ALB_ANNOTATION_RULES: FieldRuleSet = &[
-    simulated_fields(
+    simulated_fields_rule(
         "healthcheck-interval-seconds healthcheck-timeout-seconds healthy-threshold-count target-group-attributes \
          target-type unhealthy-threshold-count",
     ),

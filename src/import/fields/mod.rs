@@ -37,7 +37,7 @@ pub(super) fn report_unsupported_fields<'a>(
     cluster: &mut ScenarioTable,
 ) {
     for app in apps.iter_mut() {
-        let usage = ObjectUsageFlags {
+        let usage = ObjectDrainRelevance {
             is_for_daemon_set: app.workload_kind == WorkloadKind::DaemonSet,
             is_active: app.replicas.value > 0,
         };
@@ -53,7 +53,7 @@ pub(super) fn report_unsupported_fields<'a>(
     {
         if pod.yaml.get("metadata.finalizers").is_some() {
             let mut found =
-                find_unsupported_fields(pod, ObjectUsageFlags { is_for_daemon_set: false, is_active: true });
+                find_unsupported_fields(pod, ObjectDrainRelevance { is_for_daemon_set: false, is_active: true });
             found.retain(|field| field.path == ["metadata", "finalizers"]);
             record_unsupported_fields(found, pod, cluster);
         }
@@ -66,7 +66,7 @@ pub(super) fn report_unsupported_fields<'a>(
     for object in objects.iter().filter(|object| !is_workload_kind(object.kind) || is_rollout_by_reference(object)) {
         let selected = backends.get(&(object.namespace, object.name)).filter(|_| object.kind == Kind::Service);
         let selected = selected.map_or(&[][..], |indexes| indexes);
-        let usage = ObjectUsageFlags {
+        let usage = ObjectDrainRelevance {
             is_for_daemon_set: !selected.is_empty()
                 && selected.iter().all(|index| apps[*index].workload_kind == WorkloadKind::DaemonSet),
             is_active: if object.kind == Kind::Node {
@@ -95,7 +95,7 @@ fn is_removed_by_drain(pod: &Object<'_>) -> bool {
 
 /// How a Kubernetes object is used. Decides whether ignoring its unsupported fields could hide an upgrade failure.
 #[derive(Clone, Copy, Debug)]
-struct ObjectUsageFlags {
+struct ObjectDrainRelevance {
     /// Whether the pods that the object runs or selects belong to DaemonSets, which a drain does not move.
     is_for_daemon_set: bool,
     /// False for a workload without replicas, a Service without clients and a Node without pods to evict. Ignoring a
@@ -122,7 +122,7 @@ impl UnsupportedFieldReport<'_> {
     }
 }
 
-fn find_unsupported_fields<'a>(object: &Object<'a>, usage: ObjectUsageFlags) -> Vec<UnsupportedFieldReport<'a>> {
+fn find_unsupported_fields<'a>(object: &Object<'a>, usage: ObjectDrainRelevance) -> Vec<UnsupportedFieldReport<'a>> {
     let Some(schema) = objects::field_rules_for_kind(object.kind, object.kind_name) else { return Vec::new() };
     let mut walk = FieldWalker { object: *object, usage, path: Vec::new(), unsupported_fields: Vec::new() };
     walk.visit_fields(object.yaml, schema);
@@ -131,7 +131,7 @@ fn find_unsupported_fields<'a>(object: &Object<'a>, usage: ObjectUsageFlags) -> 
 
 struct FieldWalker<'a> {
     object: Object<'a>,
-    usage: ObjectUsageFlags,
+    usage: ObjectDrainRelevance,
     path: Vec<&'a str>,
     unsupported_fields: Vec<UnsupportedFieldReport<'a>>,
 }

@@ -5,7 +5,7 @@ use super::common::{
     IGNORED_STATUS_FIELD_RULE, LABEL_SELECTOR_FIELD_RULES, TYPE_META_RULE,
 };
 use super::rule::{
-    FieldRule, FieldRuleSet, InputField, irrelevant_fields, nested_fields, simulated_fields,
+    FieldRule, FieldRuleSet, InputField, irrelevant_fields, nested_fields_rule, simulated_fields_rule,
     unsupported_harmless_fields, unsupported_risky_fields,
 };
 use super::{annotations, pod};
@@ -61,25 +61,27 @@ pub(super) fn field_rules_for_kind(kind: Kind, name: &str) -> Option<FieldRuleSe
     })
 }
 
-const POD_TEMPLATE_FIELD_RULE: FieldRule = nested_fields("template", pod::POD_TEMPLATE_FIELD_RULES);
+const POD_TEMPLATE_FIELD_RULE: FieldRule = nested_fields_rule("template", pod::POD_TEMPLATE_FIELD_RULES);
 const REVISION_HISTORY_FIELD_RULE: FieldRule =
     irrelevant_fields("revisionHistoryLimit rollbackTo templateGeneration", "it concerns old revisions");
 const PAUSED_FIELD_RULE: FieldRule =
     unsupported_harmless_fields("paused", "rollouts of this workload are simulated as if it were not paused")
         .report_only_when(|it| it.is_enabled());
-const UPDATE_STRATEGY_FIELD_RULES: FieldRuleSet =
-    &[simulated_fields("type"), nested_fields("rollingUpdate", &[simulated_fields("maxSurge maxUnavailable")])];
+const UPDATE_STRATEGY_FIELD_RULES: FieldRuleSet = &[
+    simulated_fields_rule("type"),
+    nested_fields_rule("rollingUpdate", &[simulated_fields_rule("maxSurge maxUnavailable")]),
+];
 
 /// Field rules for Deployment, and for ReplicaSet and ReplicationController, which have a subset of its fields.
 const DEPLOYMENT_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
-    simulated_fields("status"),
-    nested_fields(
+    simulated_fields_rule("status"),
+    nested_fields_rule(
         "spec",
         &[
-            simulated_fields("minReadySeconds progressDeadlineSeconds replicas selector"),
-            nested_fields("strategy", UPDATE_STRATEGY_FIELD_RULES),
+            simulated_fields_rule("minReadySeconds progressDeadlineSeconds replicas selector"),
+            nested_fields_rule("strategy", UPDATE_STRATEGY_FIELD_RULES),
             POD_TEMPLATE_FIELD_RULE,
             REVISION_HISTORY_FIELD_RULE,
             PAUSED_FIELD_RULE,
@@ -91,11 +93,11 @@ const DEPLOYMENT_FIELD_RULES: FieldRuleSet = &[
 const ROLLOUT_AND_DEPLOYMENT_CONFIG_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
-    simulated_fields("status"),
-    nested_fields(
+    simulated_fields_rule("status"),
+    nested_fields_rule(
         "spec",
         &[
-            simulated_fields("minReadySeconds progressDeadlineSeconds replicas selector"),
+            simulated_fields_rule("minReadySeconds progressDeadlineSeconds replicas selector"),
             POD_TEMPLATE_FIELD_RULE,
             REVISION_HISTORY_FIELD_RULE,
             PAUSED_FIELD_RULE,
@@ -115,16 +117,19 @@ const ROLLOUT_AND_DEPLOYMENT_CONFIG_RULES: FieldRuleSet = &[
 const STATEFUL_SET_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
-    simulated_fields("status"),
-    nested_fields(
+    simulated_fields_rule("status"),
+    nested_fields_rule(
         "spec",
         &[
-            simulated_fields("minReadySeconds ordinals podManagementPolicy replicas selector"),
-            nested_fields(
+            simulated_fields_rule("minReadySeconds ordinals podManagementPolicy replicas selector"),
+            nested_fields_rule(
                 "updateStrategy",
-                &[simulated_fields("type"), nested_fields("rollingUpdate", STATEFUL_SET_ROLLING_UPDATE_FIELD_RULES)],
+                &[
+                    simulated_fields_rule("type"),
+                    nested_fields_rule("rollingUpdate", STATEFUL_SET_ROLLING_UPDATE_FIELD_RULES),
+                ],
             ),
-            nested_fields("volumeClaimTemplates", PERSISTENT_VOLUME_CLAIM_FIELD_RULES),
+            nested_fields_rule("volumeClaimTemplates", PERSISTENT_VOLUME_CLAIM_FIELD_RULES),
             POD_TEMPLATE_FIELD_RULE,
             REVISION_HISTORY_FIELD_RULE,
             irrelevant_fields("persistentVolumeClaimRetentionPolicy", "an eviction never deletes a claim"),
@@ -133,17 +138,17 @@ const STATEFUL_SET_FIELD_RULES: FieldRuleSet = &[
     ),
 ];
 
-const STATEFUL_SET_ROLLING_UPDATE_FIELD_RULES: FieldRuleSet = &[simulated_fields("partition maxUnavailable")];
+const STATEFUL_SET_ROLLING_UPDATE_FIELD_RULES: FieldRuleSet = &[simulated_fields_rule("partition maxUnavailable")];
 
 const DAEMON_SET_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
     IGNORED_STATUS_FIELD_RULE,
-    nested_fields(
+    nested_fields_rule(
         "spec",
         &[
-            simulated_fields("minReadySeconds selector"),
-            nested_fields("updateStrategy", UPDATE_STRATEGY_FIELD_RULES),
+            simulated_fields_rule("minReadySeconds selector"),
+            nested_fields_rule("updateStrategy", UPDATE_STRATEGY_FIELD_RULES),
             POD_TEMPLATE_FIELD_RULE,
             REVISION_HISTORY_FIELD_RULE,
         ],
@@ -153,11 +158,11 @@ const DAEMON_SET_FIELD_RULES: FieldRuleSet = &[
 const JOB_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
-    simulated_fields("status"),
-    nested_fields(
+    simulated_fields_rule("status"),
+    nested_fields_rule(
         "spec",
         &[
-            simulated_fields("parallelism selector"),
+            simulated_fields_rule("parallelism selector"),
             POD_TEMPLATE_FIELD_RULE,
             irrelevant_fields(
                 "activeDeadlineSeconds backoffLimit backoffLimitPerIndex completionMode completions managedBy \
@@ -173,11 +178,11 @@ const PDB_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
     IGNORED_STATUS_FIELD_RULE,
-    nested_fields(
+    nested_fields_rule(
         "spec",
         &[
-            simulated_fields("maxUnavailable minAvailable"),
-            nested_fields("selector", LABEL_SELECTOR_FIELD_RULES),
+            simulated_fields_rule("maxUnavailable minAvailable"),
+            nested_fields_rule("selector", LABEL_SELECTOR_FIELD_RULES),
             unsupported_risky_fields(
                 "unhealthyPodEvictionPolicy",
                 "the eviction API may refuse to evict unready pods under a policy that it does not know",
@@ -190,25 +195,25 @@ const PDB_FIELD_RULES: FieldRuleSet = &[
 
 const SERVICE_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
-    nested_fields(
+    nested_fields_rule(
         "metadata",
         &[
             IDENTITY_METADATA_RULE,
             API_BOOKKEEPING_METADATA_RULE,
             DELETION_METADATA_RULE,
-            nested_fields("annotations", annotations::SERVICE_ANNOTATION_RULES),
+            nested_fields_rule("annotations", annotations::SERVICE_ANNOTATION_RULES),
         ],
     ),
     IGNORED_STATUS_FIELD_RULE,
-    nested_fields("spec", SERVICE_SPEC_FIELD_RULES),
+    nested_fields_rule("spec", SERVICE_SPEC_FIELD_RULES),
 ];
 
 const SERVICE_SPEC_FIELD_RULES: FieldRuleSet = &[
-    simulated_fields("externalName externalTrafficPolicy loadBalancerClass selector type"),
-    nested_fields(
+    simulated_fields_rule("externalName externalTrafficPolicy loadBalancerClass selector type"),
+    nested_fields_rule(
         "ports",
         &[
-            simulated_fields("name port targetPort"),
+            simulated_fields_rule("name port targetPort"),
             irrelevant_fields("appProtocol nodePort protocol", "all ports share endpoints"),
         ],
     ),
@@ -258,19 +263,22 @@ fn is_headless(field: &InputField<'_>) -> bool {
 
 const INGRESS_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
-    nested_fields(
+    nested_fields_rule(
         "metadata",
         &[
             IDENTITY_METADATA_RULE,
             API_BOOKKEEPING_METADATA_RULE,
             DELETION_METADATA_RULE,
-            nested_fields("annotations", annotations::INGRESS_ANNOTATION_RULES),
+            nested_fields_rule("annotations", annotations::INGRESS_ANNOTATION_RULES),
         ],
     ),
     IGNORED_STATUS_FIELD_RULE,
-    nested_fields(
+    nested_fields_rule(
         "spec",
-        &[simulated_fields("backend defaultBackend ingressClassName rules"), irrelevant_fields("tls", "certificates")],
+        &[
+            simulated_fields_rule("backend defaultBackend ingressClassName rules"),
+            irrelevant_fields("tls", "certificates"),
+        ],
     ),
 ];
 
@@ -278,10 +286,10 @@ const HPA_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
     IGNORED_STATUS_FIELD_RULE,
-    nested_fields(
+    nested_fields_rule(
         "spec",
         &[
-            simulated_fields("maxReplicas metrics minReplicas scaleTargetRef targetCPUUtilizationPercentage"),
+            simulated_fields_rule("maxReplicas metrics minReplicas scaleTargetRef targetCPUUtilizationPercentage"),
             unsupported_harmless_fields("behavior", "the autoscaler is simulated with the default scaling policies"),
         ],
     ),
@@ -290,14 +298,14 @@ const HPA_FIELD_RULES: FieldRuleSet = &[
 const WEBHOOK_CONFIGURATION_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
-    nested_fields(
+    nested_fields_rule(
         "webhooks",
         &[
-            simulated_fields("clientConfig failurePolicy name namespaceSelector objectSelector timeoutSeconds"),
+            simulated_fields_rule("clientConfig failurePolicy name namespaceSelector objectSelector timeoutSeconds"),
             // `matchConditions` is not evaluated, but `apps::webhooks` reports that, and only for webhooks that are
             // simulated.
-            simulated_fields("matchConditions"),
-            nested_fields("rules", WEBHOOK_RULE_FIELD_RULES),
+            simulated_fields_rule("matchConditions"),
+            nested_fields_rule("rules", WEBHOOK_RULE_FIELD_RULES),
             irrelevant_fields(
                 "admissionReviewVersions matchPolicy reinvocationPolicy sideEffects",
                 "they do not change whether a write needs the webhook",
@@ -307,7 +315,7 @@ const WEBHOOK_CONFIGURATION_FIELD_RULES: FieldRuleSet = &[
 ];
 
 const WEBHOOK_RULE_FIELD_RULES: FieldRuleSet = &[
-    simulated_fields("apiGroups operations scope"),
+    simulated_fields_rule("apiGroups operations scope"),
     // Report a webhook's `resources` only if they match nothing but evictions. A general policy engine lists evictions
     // among many other resources.
     unsupported_risky_fields(
@@ -323,10 +331,10 @@ const API_SERVICE_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
     IGNORED_STATUS_FIELD_RULE,
-    nested_fields(
+    nested_fields_rule(
         "spec",
         &[
-            simulated_fields("group service"),
+            simulated_fields_rule("group service"),
             irrelevant_fields(
                 "caBundle groupPriorityMinimum insecureSkipTLSVerify version versionPriority",
                 "discovery and certificates",
@@ -338,38 +346,38 @@ const API_SERVICE_FIELD_RULES: FieldRuleSet = &[
 const PRIORITY_CLASS_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
-    simulated_fields("globalDefault preemptionPolicy value"),
+    simulated_fields_rule("globalDefault preemptionPolicy value"),
     irrelevant_fields("description", "documentation"),
 ];
 
 const NODE_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
-    nested_fields(
+    nested_fields_rule(
         "metadata",
         &[
             IDENTITY_METADATA_RULE,
             API_BOOKKEEPING_METADATA_RULE,
             DELETION_METADATA_RULE,
-            nested_fields("annotations", annotations::NODE_ANNOTATION_RULES),
+            nested_fields_rule("annotations", annotations::NODE_ANNOTATION_RULES),
         ],
     ),
-    nested_fields(
+    nested_fields_rule(
         "spec",
         &[
-            simulated_fields("providerID unschedulable"),
-            nested_fields(
+            simulated_fields_rule("providerID unschedulable"),
+            nested_fields_rule(
                 "taints",
-                &[simulated_fields("effect key value"), irrelevant_fields("timeAdded", "it is in the past")],
+                &[simulated_fields_rule("effect key value"), irrelevant_fields("timeAdded", "it is in the past")],
             ),
             irrelevant_fields("configSource externalID", "the kubelet no longer reads them"),
             irrelevant_fields("podCIDR podCIDRs", "addresses"),
         ],
     ),
     // Ignore unknown fields in a Node's `status`: it configures nothing, so they cannot change an upgrade.
-    nested_fields(
+    nested_fields_rule(
         "status",
         &[
-            simulated_fields("allocatable capacity nodeInfo"),
+            simulated_fields_rule("allocatable capacity nodeInfo"),
             unsupported_risky_fields(
                 "conditions",
                 "the node is not Ready, so a drain may wait forever for its pods to stop",
@@ -389,10 +397,10 @@ const PERSISTENT_VOLUME_CLAIM_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
     IGNORED_STATUS_FIELD_RULE,
-    nested_fields(
+    nested_fields_rule(
         "spec",
         &[
-            simulated_fields("accessModes storageClassName volumeName"),
+            simulated_fields_rule("accessModes storageClassName volumeName"),
             irrelevant_fields(
                 "dataSource dataSourceRef resources selector volumeAttributesClassName volumeMode",
                 "they apply when the volume is provisioned",
@@ -405,10 +413,12 @@ const PERSISTENT_VOLUME_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
     IGNORED_STATUS_FIELD_RULE,
-    nested_fields(
+    nested_fields_rule(
         "spec",
         &[
-            simulated_fields("awsElasticBlockStore azureDisk csi fc gcePersistentDisk iscsi local nodeAffinity rbd"),
+            simulated_fields_rule(
+                "awsElasticBlockStore azureDisk csi fc gcePersistentDisk iscsi local nodeAffinity rbd",
+            ),
             unsupported_harmless_fields(
                 "cinder flexVolume flocker photonPersistentDisk portworxVolume scaleIO storageos vsphereVolume",
                 "the time to detach and attach this kind of volume is not simulated",
@@ -426,7 +436,7 @@ const PERSISTENT_VOLUME_FIELD_RULES: FieldRuleSet = &[
 const STORAGE_CLASS_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
-    simulated_fields("provisioner"),
+    simulated_fields_rule("provisioner"),
     irrelevant_fields(
         "allowVolumeExpansion allowedTopologies mountOptions parameters reclaimPolicy volumeBindingMode",
         "they apply when a volume is provisioned",
@@ -435,13 +445,13 @@ const STORAGE_CLASS_FIELD_RULES: FieldRuleSet = &[
 
 const NAMESPACE_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
-    nested_fields(
+    nested_fields_rule(
         "metadata",
         &[
             IDENTITY_METADATA_RULE,
             API_BOOKKEEPING_METADATA_RULE,
             DELETION_METADATA_RULE,
-            nested_fields("annotations", annotations::NAMESPACE_ANNOTATION_RULES),
+            nested_fields_rule("annotations", annotations::NAMESPACE_ANNOTATION_RULES),
         ],
     ),
     irrelevant_fields("spec status", "they concern the deletion of the namespace"),
@@ -450,24 +460,24 @@ const NAMESPACE_FIELD_RULES: FieldRuleSet = &[
 const LIMIT_RANGE_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
-    nested_fields("spec", &[nested_fields("limits", LIMIT_RANGE_ITEM_FIELD_RULES)]),
+    nested_fields_rule("spec", &[nested_fields_rule("limits", LIMIT_RANGE_ITEM_FIELD_RULES)]),
 ];
 
 const LIMIT_RANGE_ITEM_FIELD_RULES: FieldRuleSet = &[
-    simulated_fields("default defaultRequest max min type"),
+    simulated_fields_rule("default defaultRequest max min type"),
     irrelevant_fields("maxLimitRequestRatio", "it applies to a replacement pod as it did to the original"),
 ];
 
 const RESOURCE_QUOTA_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
-    simulated_fields("status"),
-    nested_fields("spec", &[simulated_fields("hard scopeSelector scopes")]),
+    simulated_fields_rule("status"),
+    nested_fields_rule("spec", &[simulated_fields_rule("hard scopeSelector scopes")]),
 ];
 
 const CONFIG_MAP_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
-    simulated_fields("data"),
+    simulated_fields_rule("data"),
     irrelevant_fields("binaryData immutable", "they contain no Service address"),
 ];

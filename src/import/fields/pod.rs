@@ -6,15 +6,19 @@ use super::common::{
     SELECTOR_REQUIREMENT_FIELD_RULES, TYPE_META_RULE,
 };
 use super::rule::{
-    FieldRule, FieldRuleSet, irrelevant_fields, nested_fields, simulated_fields, unsupported_harmless_fields,
+    FieldRule, FieldRuleSet, irrelevant_fields, nested_fields_rule, simulated_fields_rule, unsupported_harmless_fields,
     unsupported_risky_fields,
 };
 use crate::import::syntax::tree::YamlRef;
 
-pub(super) const POD_FIELD_RULES: FieldRuleSet =
-    &[TYPE_META_RULE, POD_METADATA_RULE, nested_fields("spec", POD_SPEC_FIELD_RULES), simulated_fields("status")];
+pub(super) const POD_FIELD_RULES: FieldRuleSet = &[
+    TYPE_META_RULE,
+    POD_METADATA_RULE,
+    nested_fields_rule("spec", POD_SPEC_FIELD_RULES),
+    simulated_fields_rule("status"),
+];
 pub(super) const POD_TEMPLATE_FIELD_RULES: FieldRuleSet =
-    &[POD_METADATA_RULE, nested_fields("spec", POD_SPEC_FIELD_RULES)];
+    &[POD_METADATA_RULE, nested_fields_rule("spec", POD_SPEC_FIELD_RULES)];
 
 /// How long pods tolerate unready and unreachable nodes by default, in seconds. Source: kubernetes
 /// `plugin/pkg/admission/defaulttolerationseconds`.
@@ -23,13 +27,13 @@ const DEFAULT_TOLERATION_SECONDS: i64 = 300;
 const NODE_SELECTOR_FIX_HINT: &str =
     "if the pods fit only on some nodes, say so with `node_selector` in the imported scenario";
 
-const POD_METADATA_RULE: FieldRule = nested_fields(
+const POD_METADATA_RULE: FieldRule = nested_fields_rule(
     "metadata",
     &[
         IDENTITY_METADATA_RULE,
         API_BOOKKEEPING_METADATA_RULE,
-        simulated_fields("deletionTimestamp"),
-        nested_fields("annotations", annotations::POD_ANNOTATION_RULES),
+        simulated_fields_rule("deletionTimestamp"),
+        nested_fields_rule("annotations", annotations::POD_ANNOTATION_RULES),
         unsupported_risky_fields(
             "finalizers",
             "a drain waits until a controller removes the finalizer from the evicted pod",
@@ -42,15 +46,15 @@ const POD_METADATA_RULE: FieldRule = nested_fields(
 );
 
 const POD_SPEC_FIELD_RULES: FieldRuleSet = &[
-    simulated_fields(
+    simulated_fields_rule(
         "hostNetwork nodeName nodeSelector overhead preemptionPolicy priorityClassName terminationGracePeriodSeconds",
     ),
-    nested_fields("containers initContainers", CONTAINER_FIELD_RULES),
-    nested_fields("affinity", AFFINITY_FIELD_RULES),
-    nested_fields("resources", CONTAINER_RESOURCES_FIELD_RULES),
-    nested_fields("tolerations", TOLERATION_FIELD_RULES),
-    nested_fields("topologySpreadConstraints", SPREAD_CONSTRAINT_FIELD_RULES),
-    nested_fields("volumes", VOLUME_FIELD_RULES),
+    nested_fields_rule("containers initContainers", CONTAINER_FIELD_RULES),
+    nested_fields_rule("affinity", AFFINITY_FIELD_RULES),
+    nested_fields_rule("resources", CONTAINER_RESOURCES_FIELD_RULES),
+    nested_fields_rule("tolerations", TOLERATION_FIELD_RULES),
+    nested_fields_rule("topologySpreadConstraints", SPREAD_CONSTRAINT_FIELD_RULES),
+    nested_fields_rule("volumes", VOLUME_FIELD_RULES),
     unsupported_harmless_fields(
         "initContainers",
         "init containers delay pod startup by an unknown time; add that time to `start_up`",
@@ -104,17 +108,17 @@ const POD_SPEC_FIELD_RULES: FieldRuleSet = &[
 ];
 
 const CONTAINER_FIELD_RULES: FieldRuleSet = &[
-    simulated_fields("args command env envFrom image name restartPolicy"),
-    nested_fields("lifecycle", LIFECYCLE_FIELD_RULES),
-    nested_fields("livenessProbe readinessProbe startupProbe", PROBE_FIELD_RULES),
-    nested_fields(
+    simulated_fields_rule("args command env envFrom image name restartPolicy"),
+    nested_fields_rule("lifecycle", LIFECYCLE_FIELD_RULES),
+    nested_fields_rule("livenessProbe readinessProbe startupProbe", PROBE_FIELD_RULES),
+    nested_fields_rule(
         "ports",
         &[
-            simulated_fields("containerPort hostPort name protocol"),
+            simulated_fields_rule("containerPort hostPort name protocol"),
             irrelevant_fields("hostIP", "it can only avoid a port conflict"),
         ],
     ),
-    nested_fields("resources", CONTAINER_RESOURCES_FIELD_RULES),
+    nested_fields_rule("resources", CONTAINER_RESOURCES_FIELD_RULES),
     unsupported_harmless_fields(
         "imagePullPolicy",
         "with `Never`, the pods start only on nodes that already have the image",
@@ -129,27 +133,27 @@ const CONTAINER_FIELD_RULES: FieldRuleSet = &[
 ];
 
 const LIFECYCLE_FIELD_RULES: FieldRuleSet = &[
-    nested_fields("preStop", &[simulated_fields("exec httpGet sleep tcpSocket")]),
+    nested_fields_rule("preStop", &[simulated_fields_rule("exec httpGet sleep tcpSocket")]),
     unsupported_harmless_fields(
         "postStart",
         "the hook delays pod startup by an unknown time; add that time to `start_up`",
     ),
-    simulated_fields("stopSignal"),
+    simulated_fields_rule("stopSignal"),
 ];
 
 const PROBE_FIELD_RULES: FieldRuleSet = &[
-    simulated_fields("failureThreshold initialDelaySeconds periodSeconds successThreshold timeoutSeconds"),
+    simulated_fields_rule("failureThreshold initialDelaySeconds periodSeconds successThreshold timeoutSeconds"),
     irrelevant_fields("exec grpc httpGet tcpSocket", "every kind of probe passes once the process serves"),
     irrelevant_fields("terminationGracePeriodSeconds", "it applies to restarts, not to evictions"),
 ];
 
 const CONTAINER_RESOURCES_FIELD_RULES: FieldRuleSet = &[
-    nested_fields("limits requests", RESOURCE_LIST_FIELD_RULES),
+    nested_fields_rule("limits requests", RESOURCE_LIST_FIELD_RULES),
     irrelevant_fields("claims", "the pod's `resourceClaims` is reported"),
 ];
 
 const RESOURCE_LIST_FIELD_RULES: FieldRuleSet = &[
-    simulated_fields("cpu memory"),
+    simulated_fields_rule("cpu memory"),
     unsupported_harmless_fields("ephemeral-storage", "every node is assumed to have enough ephemeral storage"),
     unsupported_risky_fields(
         "*",
@@ -160,14 +164,14 @@ const RESOURCE_LIST_FIELD_RULES: FieldRuleSet = &[
 ];
 
 const AFFINITY_FIELD_RULES: FieldRuleSet = &[
-    nested_fields(
+    nested_fields_rule(
         "nodeAffinity",
         &[
-            nested_fields(
+            nested_fields_rule(
                 REQUIRED_AFFINITY_TERMS_KEY,
-                &[nested_fields(
+                &[nested_fields_rule(
                     "nodeSelectorTerms",
-                    &[nested_fields("matchExpressions matchFields", SELECTOR_REQUIREMENT_FIELD_RULES)],
+                    &[nested_fields_rule("matchExpressions matchFields", SELECTOR_REQUIREMENT_FIELD_RULES)],
                 )],
             ),
             unsupported_harmless_fields(
@@ -176,21 +180,21 @@ const AFFINITY_FIELD_RULES: FieldRuleSet = &[
             ),
         ],
     ),
-    nested_fields(
+    nested_fields_rule(
         "podAffinity",
         &[
-            nested_fields(REQUIRED_AFFINITY_TERMS_KEY, POD_AFFINITY_TERM_FIELD_RULES),
+            nested_fields_rule(REQUIRED_AFFINITY_TERMS_KEY, POD_AFFINITY_TERM_FIELD_RULES),
             unsupported_harmless_fields(
                 PREFERRED_AFFINITY_TERMS_KEY,
                 "preferred pod affinity is ignored when pods are scheduled",
             ),
         ],
     ),
-    nested_fields(
+    nested_fields_rule(
         "podAntiAffinity",
         &[
-            nested_fields(REQUIRED_AFFINITY_TERMS_KEY, POD_AFFINITY_TERM_FIELD_RULES),
-            simulated_fields(PREFERRED_AFFINITY_TERMS_KEY),
+            nested_fields_rule(REQUIRED_AFFINITY_TERMS_KEY, POD_AFFINITY_TERM_FIELD_RULES),
+            simulated_fields_rule(PREFERRED_AFFINITY_TERMS_KEY),
         ],
     ),
 ];
@@ -199,19 +203,19 @@ const REQUIRED_AFFINITY_TERMS_KEY: &str = "requiredDuringSchedulingIgnoredDuring
 const PREFERRED_AFFINITY_TERMS_KEY: &str = "preferredDuringSchedulingIgnoredDuringExecution";
 
 const POD_AFFINITY_TERM_FIELD_RULES: FieldRuleSet = &[
-    simulated_fields("matchLabelKeys mismatchLabelKeys namespaces topologyKey"),
-    nested_fields("labelSelector namespaceSelector", LABEL_SELECTOR_FIELD_RULES),
+    simulated_fields_rule("matchLabelKeys mismatchLabelKeys namespaces topologyKey"),
+    nested_fields_rule("labelSelector namespaceSelector", LABEL_SELECTOR_FIELD_RULES),
 ];
 
 const SPREAD_CONSTRAINT_FIELD_RULES: FieldRuleSet = &[
-    simulated_fields(
+    simulated_fields_rule(
         "matchLabelKeys maxSkew minDomains nodeAffinityPolicy nodeTaintsPolicy topologyKey whenUnsatisfiable",
     ),
-    nested_fields("labelSelector", LABEL_SELECTOR_FIELD_RULES),
+    nested_fields_rule("labelSelector", LABEL_SELECTOR_FIELD_RULES),
 ];
 
 const TOLERATION_FIELD_RULES: FieldRuleSet = &[
-    simulated_fields("effect key value"),
+    simulated_fields_rule("effect key value"),
     unsupported_risky_fields(
         "operator",
         "only `Equal` and `Exists` are simulated",
@@ -226,7 +230,7 @@ const TOLERATION_FIELD_RULES: FieldRuleSet = &[
 ];
 
 const VOLUME_FIELD_RULES: FieldRuleSet = &[
-    simulated_fields("emptyDir hostPath name persistentVolumeClaim"),
+    simulated_fields_rule("emptyDir hostPath name persistentVolumeClaim"),
     unsupported_harmless_fields(
         "csi ephemeral",
         "mounting the volume delays pod startup by an unknown time; add that time to `start_up`",

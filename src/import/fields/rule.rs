@@ -95,7 +95,7 @@ pub(super) fn field_rules_for_key(schema: FieldRuleSet, key: &str) -> Vec<&'stat
     }
 }
 
-pub(super) const fn simulated_fields(names: &'static str) -> FieldRule {
+pub(super) const fn simulated_fields_rule(names: &'static str) -> FieldRule {
     FieldRule::new(names, FieldHandling::Simulated)
 }
 
@@ -105,7 +105,7 @@ pub(super) const fn irrelevant_fields(names: &'static str, reason: &'static str)
     FieldRule::new(names, FieldHandling::Irrelevant)
 }
 
-pub(super) const fn nested_fields(names: &'static str, schema: FieldRuleSet) -> FieldRule {
+pub(super) const fn nested_fields_rule(names: &'static str, schema: FieldRuleSet) -> FieldRule {
     FieldRule::new(names, FieldHandling::Nested(schema))
 }
 
@@ -126,6 +126,6 @@ pub(super) const fn unsupported_risky_fields(
     FieldRule::new(names, FieldHandling::UnsupportedRisky { effect, fix })
 }
 
-pub(super) const fn unclassified_fields(names: &'static str) -> FieldRule {
+pub(super) const fn unclassified_fields_rule(names: &'static str) -> FieldRule {
     FieldRule::new(names, FieldHandling::Unclassified)
 }

@@ -9,7 +9,7 @@ use crate::import::objects::kinds::Kind;
 const KUBERNETES_API_FIELD_LISTING: &str = include_str!("api_fields.txt");
 
 /// Finds the Kubernetes API field listing's lines that start with `line_prefix`, and returns their other words.
-fn api_listing_line_words(line_prefix: &str) -> impl Iterator<Item = Vec<&'static str>> {
+fn api_field_list_rows_with_prefix(line_prefix: &str) -> impl Iterator<Item = Vec<&'static str>> {
     KUBERNETES_API_FIELD_LISTING
         .lines()
         .filter_map(move |line| Some(line.strip_prefix(line_prefix)?.split_whitespace().collect()))
@@ -34,19 +34,19 @@ fn unclassified_field_paths(types: &BTreeMap<&str, Vec<&str>>, type_name: &str, 
 }
 
 fn fields_by_api_type() -> BTreeMap<&'static str, Vec<&'static str>> {
-    api_listing_line_words("type ").map(|words| (words[0], words[1..].to_vec())).collect()
+    api_field_list_rows_with_prefix("type ").map(|words| (words[0], words[1..].to_vec())).collect()
 }
 
 #[test]
 fn every_field_of_the_api_is_classified() {
     let (types, mut missing) = (fields_by_api_type(), Vec::new());
-    for words in api_listing_line_words("kind ") {
+    for words in api_field_list_rows_with_prefix("kind ") {
         let (group, kind) = words[0].split_once('/').unwrap();
         let schema =
             field_rules_for_kind(Kind::classify(group, kind), kind).unwrap_or_else(|| panic!("{kind} has no rules"));
         missing.extend(unclassified_field_paths(&types, words[1], schema).iter().map(|path| format!("{kind}.{path}")));
     }
-    assert!(api_listing_line_words("kind ").count() > 20);
+    assert!(api_field_list_rows_with_prefix("kind ").count() > 20);
     assert_eq!(missing, Vec::<String>::new());
 }
 

@@ -16,7 +16,7 @@ use crate::import::syntax::tree::Location;
 
 /// The part of a Kubernetes object that the simulator cannot model. Determines the prefix of the [`Gap`]'s id.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum UnsimulatedKind<'a> {
+pub(crate) enum UnsimulatedSubject<'a> {
     Field(&'a str),
     /// A custom resource whose pods are not in the input.
     OperatorPods,
@@ -29,7 +29,7 @@ pub(crate) enum UnsimulatedKind<'a> {
     },
 }
 
-const NO_PODS_REPORT_ID_PREFIX: &str = "no-pods";
+const NO_PODS_GAP_ID_PREFIX: &str = "no-pods";
 
 /// A part of the input that is not simulated and could hide a violation. `L` is its location: a [`Location`] while the
 /// scenario is built, and an optional `FILE:LINE` in the output.
@@ -42,11 +42,11 @@ pub(crate) struct Gap<L = Location> {
 }
 
 /// A gap (unsimulated input) whose location is formatted for output.
-pub(crate) type ReportedGap = Gap<Option<String>>;
+pub(crate) type GapWithFormattedLocation = Gap<Option<String>>;
 
 impl Gap {
     /// Creates a gap (unsimulated input) located at the start of `object`.
-    pub(crate) fn for_object(subject: UnsimulatedKind<'_>, object: &Object<'_>, message: String, fix: &str) -> Gap {
+    pub(crate) fn for_object(subject: UnsimulatedSubject<'_>, object: &Object<'_>, message: String, fix: &str) -> Gap {
         let name = if object.kind == Kind::Node {
             "nodes".to_owned()
         } else if matches!(object.kind, Kind::Namespace | Kind::WebhookConfig) {
@@ -55,11 +55,11 @@ impl Gap {
             format!("{}/{}", object.namespace, object.name)
         };
         let id = match subject {
-            UnsimulatedKind::Field(field) => format!("field:{name}:{field}"),
-            UnsimulatedKind::OperatorPods => format!("operator:{name}:{}", object.kind_name),
-            UnsimulatedKind::GatewayProxies => format!("gateway:{name}"),
-            UnsimulatedKind::PodlessService { namespace, service } => {
-                format!("{NO_PODS_REPORT_ID_PREFIX}:{namespace}/{service}")
+            UnsimulatedSubject::Field(field) => format!("field:{name}:{field}"),
+            UnsimulatedSubject::OperatorPods => format!("operator:{name}:{}", object.kind_name),
+            UnsimulatedSubject::GatewayProxies => format!("gateway:{name}"),
+            UnsimulatedSubject::PodlessService { namespace, service } => {
+                format!("{NO_PODS_GAP_ID_PREFIX}:{namespace}/{service}")
             }
         };
         Gap { id: replace_shell_special_chars(&id), message, fix: fix.to_owned(), location: object.yaml.location() }
@@ -67,7 +67,7 @@ impl Gap {
 
     /// Creates a gap (unsimulated input) for `field` of `object`, located at the start of the object.
     pub(crate) fn for_field(field: &str, object: &Object<'_>, message: String, fix: &str) -> Gap {
-        Gap::for_object(UnsimulatedKind::Field(field), object, message, fix)
+        Gap::for_object(UnsimulatedSubject::Field(field), object, message, fix)
     }
 
     /// Creates a gap (unsimulated input) for an unsupported upgrade setting of a node pool.
@@ -83,7 +83,7 @@ impl Gap {
 }
 
 /// Returns the prefix of the gap's id if the warning is also reported as a gap (unsimulated input).
-pub(crate) fn unsimulated_warning_id_prefix(message: &Message) -> Option<&'static str> {
+pub(crate) fn gap_id_prefix_of_warning(message: &Message) -> Option<&'static str> {
     match message.code {
         code::NOT_RENDERED => Some("unrendered"),
         code::TERRAFORM => Some("terraform"),
@@ -92,10 +92,10 @@ pub(crate) fn unsimulated_warning_id_prefix(message: &Message) -> Option<&'stati
     }
 }
 
-fn warning_as_unsimulated(message: &Message) -> Option<ReportedGap> {
+fn warning_as_unsimulated_input(message: &Message) -> Option<GapWithFormattedLocation> {
     let subject = strip_line_and_column(&message.place).trim_start_matches("./").trim_end_matches('/');
     Some(Gap {
-        id: replace_shell_special_chars(&format!("{}:{subject}", unsimulated_warning_id_prefix(message)?)),
+        id: replace_shell_special_chars(&format!("{}:{subject}", gap_id_prefix_of_warning(message)?)),
         message: message.text.clone(),
         fix: message.help.clone().unwrap_or_default(),
         // A warning about a kind that RBAC denied has no file location: its `place` is the name of the kind.
@@ -117,17 +117,17 @@ pub(crate) fn collect_unsimulated_inputs(
     tables: &[ScenarioTable],
     file_names: &[String],
     filters: &ObjectFilter,
-) -> Vec<ReportedGap> {
+) -> Vec<GapWithFormattedLocation> {
     // `--selector` omits workloads on purpose but keeps their Services, so do not report those as having no pods.
-    let is_wanted = |gap: &&Gap| filters.selector.is_none() || !gap.id.starts_with(NO_PODS_REPORT_ID_PREFIX);
+    let is_wanted = |gap: &&Gap| filters.selector.is_none() || !gap.id.starts_with(NO_PODS_GAP_ID_PREFIX);
     let in_objects = tables.iter().flat_map(|table| &table.unsimulated_inputs).filter(is_wanted).cloned();
     let located =
         |Gap { id, message, fix, location }: Gap| Gap { id, message, fix, location: Some(location.format(file_names)) };
-    let mut by_id: BTreeMap<String, (ReportedGap, usize)> = BTreeMap::new();
-    for gap in messages.iter().filter_map(warning_as_unsimulated).chain(in_objects.map(located)) {
+    let mut by_id: BTreeMap<String, (GapWithFormattedLocation, usize)> = BTreeMap::new();
+    for gap in messages.iter().filter_map(warning_as_unsimulated_input).chain(in_objects.map(located)) {
         by_id.entry(gap.id.clone()).and_modify(|(_, more)| *more += 1).or_insert((gap, 0));
     }
-    let merged = |(gap, more): (ReportedGap, usize)| match more {
+    let merged = |(gap, more): (GapWithFormattedLocation, usize)| match more {
         0 => gap,
         _ => Gap { message: format!("{} (and {more} more like it)", gap.message), ..gap },
     };
@@ -135,7 +135,7 @@ pub(crate) fn collect_unsimulated_inputs(
 }
 
 /// Renders the unsimulated input as `[[gap]]` tables in TOML.
-pub(crate) fn render_unsimulated_input_toml(gaps: &[ReportedGap]) -> String {
+pub(crate) fn render_unsimulated_input_toml(gaps: &[GapWithFormattedLocation]) -> String {
     let mut text = String::new();
     for Gap { id, message, fix, location } in gaps {
         text.push_str("\n[[gap]]\n");

@@ -103,7 +103,7 @@ impl Edit {
 
     /// Rewrites the edit to set the first field on its path that `object` lacks, because a JSON patch does not create
     /// missing parents.
-    fn rebase_to_first_missing_field(&self, object: YamlRef<'_>) -> Edit {
+    fn wrap_in_missing_parents(&self, object: YamlRef<'_>) -> Edit {
         let steps = self.path.0.iter();
         let existing = steps.scan(object, |at, step| yaml_child_at_step(*at, step).inspect(|next| *at = *next)).count();
         let (path, missing) = self.path.0.split_at((existing + 1).min(self.path.0.len()));
@@ -116,7 +116,7 @@ impl Edit {
     }
 
     pub(super) fn apply(&self, object: &mut YamlNode) {
-        let Edit { path, value, .. } = self.rebase_to_first_missing_field(object.root());
+        let Edit { path, value, .. } = self.wrap_in_missing_parents(object.root());
         set_yaml_at_path(object, &path.0, &value);
     }
 }
@@ -187,7 +187,7 @@ impl<'a> EditedObject<'a> {
     pub(super) fn to_json_patch(&self) -> Yaml {
         let (mut node, mut operations, mut tested) = (self.object.yaml.node.clone(), Vec::new(), Vec::new());
         for edit in &self.edits {
-            let Edit { path, value, reason } = edit.rebase_to_first_missing_field(node.root());
+            let Edit { path, value, reason } = edit.wrap_in_missing_parents(node.root());
             if let Some(end) = path.0.iter().position(|step| matches!(step, PathStep::Container(_))) {
                 let name = FieldPath(path.0[..=end].to_vec()).with_key_appended("name");
                 if let Some(at) = name.find_value_in(node.root()).filter(|_| !tested.contains(&name)) {

@@ -21,7 +21,7 @@ use super::objects::{FlattenedObjects, Object};
 use super::output::tables::ScenarioTable;
 use super::sources::files::InputFiles;
 use super::syntax::tree::{Document, YamlNode, YamlValue};
-use super::{Options, import_with_inspector};
+use super::{Options, import_with_objects_callback};
 use crate::base::{Collect, Version};
 pub(crate) use change::SettingChangeRequest;
 use edit::{Edit, EditedObject, FieldPath};
@@ -30,7 +30,7 @@ use planner::PatchPlanner;
 #[cfg(feature = "cli")]
 pub(crate) use selectors::is_label_stable_across_releases;
 
-pub(super) struct ResolvedInput<'r, 'a> {
+pub(super) struct ImportedObjects<'r, 'a> {
     pub(super) objects: &'r [Object<'a>],
     pub(super) object_index: &'r ObjectIndex<'a>,
     pub(super) apps: &'r [App<'a>],
@@ -43,7 +43,7 @@ pub(super) struct ResolvedInput<'r, 'a> {
 }
 
 /// A callback that an import calls once with the Kubernetes objects, workloads and Services that it found.
-pub(super) type ResolvedInputCallback<'f> = &'f mut dyn FnMut(&ResolvedInput<'_, '_>);
+pub(super) type ImportedObjectsCallback<'f> = &'f mut dyn FnMut(&ImportedObjects<'_, '_>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum PatchOutcome {
@@ -56,7 +56,7 @@ pub(crate) enum PatchOutcome {
 
 /// The Kubernetes patches planned for a list of requested scenario changes.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct PatchDraft {
+pub(crate) struct PlannedPatches {
     /// The result of planning each requested setting change, in request order.
     pub(crate) outcomes: Vec<PatchOutcome>,
     /// The patch files, in the order in which they are applied.
@@ -78,12 +78,12 @@ pub(crate) fn plan_patches(
     options: &Options,
     version: Version,
     requests: &[SettingChangeRequest],
-) -> Result<PatchDraft, UnusableInput> {
-    let mut draft = PatchDraft::default();
-    import_with_inspector(files, options, &mut |input| {
+) -> Result<PlannedPatches, UnusableInput> {
+    let mut draft = PlannedPatches::default();
+    import_with_objects_callback(files, options, &mut |input| {
         let mut planner = PatchPlanner::new(input, version);
         let outcomes = planner.plan_all_requests(requests);
-        draft = PatchDraft {
+        draft = PlannedPatches {
             outcomes,
             files: folder::patch_files_in_apply_order(&planner),
             patched_input: apply_patches_to_input(files, &planner),

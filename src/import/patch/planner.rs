@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::change::{SettingChangeRequest, WorkloadChange};
 use super::edit::{Edit, EditedObject};
 use super::yaml::Yaml;
-use super::{PatchOutcome, ResolvedInput};
+use super::{ImportedObjects, PatchOutcome};
 use crate::base::{Collect, DynSort, Version};
 use crate::import::apps::network::services::Service;
 use crate::import::apps::{App, WorkloadKind};
@@ -67,7 +67,7 @@ pub(super) struct WorkloadWithServices<'r, 'a> {
 
 /// Plans patches of Kubernetes objects. Holds the imported objects and the edits planned so far.
 pub(super) struct PatchPlanner<'r, 'a> {
-    pub(super) input: &'r ResolvedInput<'r, 'a>,
+    pub(super) input: &'r ImportedObjects<'r, 'a>,
     /// The oldest version among the API server and the kubelets.
     pub(super) oldest_version: Version,
     objects_by_kind: BTreeMap<(Kind, &'a str), Vec<Object<'a>>>,
@@ -79,7 +79,7 @@ pub(super) struct PatchPlanner<'r, 'a> {
 }
 
 impl<'r, 'a> PatchPlanner<'r, 'a> {
-    pub(super) fn new(input: &'r ResolvedInput<'r, 'a>, version: Version) -> PatchPlanner<'r, 'a> {
+    pub(super) fn new(input: &'r ImportedObjects<'r, 'a>, version: Version) -> PatchPlanner<'r, 'a> {
         let kubelet = |node: &Object<'_>| crate::import::version(node.yaml.text_at("status.nodeInfo.kubeletVersion")?);
         let kubelets = input.objects.iter().filter(|object| object.kind == Kind::Node).filter_map(kubelet);
         let mut planner = PatchPlanner {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::expression::{ExprValue, ExprVariables, Expression};
 use super::manifest::{self, YamlTemplate};
 use super::query::{NamedObjectQueries, ObjectQuery};
-use super::{Profile, Profiles};
+use super::{ProductProfile, ProductProfiles};
 use crate::base::{Collect, DynSort};
 use crate::config::{Diagnostic, InputLocation, Item, Reader, Sources, TextSpan, code};
 use crate::import::objects::kinds::Kind;
@@ -16,7 +16,7 @@ use crate::import::syntax::tree::{Document, YamlNode, YamlValue};
 
 /// The objects that an operator creates for a custom resource: a `[[creates]]` table of a profile file.
 #[derive(Clone, Debug)]
-pub(super) struct OperatorCreationRule {
+pub(super) struct OperatorCreatedObjectsRule {
     /// Queries for the owner objects, such as custom resources, for which the operator creates objects.
     pub(super) owner_queries: Vec<ObjectQuery>,
     /// An expression that selects a list in the owner object. The manifest is generated once for each list item.
@@ -25,8 +25,8 @@ pub(super) struct OperatorCreationRule {
     manifest: Vec<YamlTemplate>,
 }
 
-impl OperatorCreationRule {
-    pub(super) fn parse(mut reader: Reader<'_>, sources: &Sources) -> OperatorCreationRule {
+impl OperatorCreatedObjectsRule {
+    pub(super) fn parse(mut reader: Reader<'_>, sources: &Sources) -> OperatorCreatedObjectsRule {
         let from = ObjectQuery::parse_all(&reader.required("from"));
         let mut names = Vec::new();
         let lookups = NamedObjectQueries::parse(&reader.optional("lookup"), &mut names);
@@ -42,7 +42,7 @@ impl OperatorCreationRule {
             reader.problems().report(Diagnostic::error(code::VALUE, message, place));
         }
         reader.finish();
-        OperatorCreationRule { owner_queries: from, for_each_item: each, lookups, manifest }
+        OperatorCreatedObjectsRule { owner_queries: from, for_each_item: each, lookups, manifest }
     }
 
     fn build_owned_objects<'a>(&self, owner: &Object<'a>, index: &ObjectIndex<'a>) -> Vec<Document> {
@@ -58,7 +58,8 @@ impl OperatorCreationRule {
         let mut documents = Vec::new();
         for item in items {
             scope.define_variable("item", item);
-            let nodes = self.manifest.iter().filter_map(|template| template.instantiate(&scope, owner.yaml.location()));
+            let nodes =
+                self.manifest.iter().filter_map(|template| template.evaluate_to_yaml(&scope, owner.yaml.location()));
             let file_index = owner.yaml.file_index;
             documents.extend(nodes.map(|node| Document { file_index, node: with_owner_reference(node, owner) }));
         }
@@ -123,7 +124,7 @@ impl<'a> InputPodsByNamespace<'a> {
     }
 }
 
-impl Profile {
+impl ProductProfile {
     /// Whether the object is of a kind that this profile describes: its operator creates objects for it, or it has no
     /// pods of its own.
     fn recognizes_object_kind(&self, object: &Object<'_>) -> bool {
@@ -133,7 +134,7 @@ impl Profile {
     }
 }
 
-impl Profiles {
+impl ProductProfiles {
     /// Builds the objects that known operators would create for the custom resources in `objects`, and changes the
     /// `kind` of each recognized custom resource to [`Kind::KnownCustomResource`].
     pub(crate) fn generate_operator_objects(&self, objects: &mut [Object<'_>]) -> Vec<Document> {

@@ -150,7 +150,7 @@ impl Operand {
         }
     }
 
-    fn evaluate_all<'a>(&self, scope: &ExprVariables<'a>) -> Vec<ExprValue<'a>> {
+    fn evaluate_to_all_values<'a>(&self, scope: &ExprVariables<'a>) -> Vec<ExprValue<'a>> {
         let numbers = |paths: &[Vec<String>]| {
             paths.iter().flat_map(|path| scope.values_at(path)).filter(|it| it.number().is_some()).collect_vec()
         };
@@ -223,7 +223,11 @@ impl Expression {
     /// The expression's value. `None` if the input does not have it.
     pub(super) fn evaluate<'a>(&self, scope: &ExprVariables<'a>) -> Option<ExprValue<'a>> {
         let first_that_exists = |terms: &[Operand]| {
-            terms.iter().map(|term| term.evaluate_all(scope)).find(|values| !values.is_empty()).unwrap_or_default()
+            terms
+                .iter()
+                .map(|term| term.evaluate_to_all_values(scope))
+                .find(|values| !values.is_empty())
+                .unwrap_or_default()
         };
         let left = first_that_exists(&self.left);
         let source = left.first().and_then(ExprValue::input_location);

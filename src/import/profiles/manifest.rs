@@ -84,7 +84,7 @@ impl YamlTemplate {
 
     /// Evaluates the template into YAML with the source location `origin`. Returns `None` if a condition fails or an
     /// expression has no value. List items and mapping entries that yield `None` are omitted.
-    pub(super) fn instantiate(&self, scope: &ExprVariables<'_>, origin: Location) -> Option<YamlNode> {
+    pub(super) fn evaluate_to_yaml(&self, scope: &ExprVariables<'_>, origin: Location) -> Option<YamlNode> {
         let value = match self {
             YamlTemplate::Scalar(template) => match template.evaluate(scope)? {
                 ExprValue::Node(at) if at.file_index == origin.file => return Some(at.node.clone()),
@@ -96,7 +96,7 @@ impl YamlTemplate {
                 ExprValue::Text { text, .. } => YamlValue::Scalar { text: text.into(), quoted: false },
             },
             YamlTemplate::List(items) => {
-                YamlValue::List(items.iter().filter_map(|it| it.instantiate(scope, origin)).collect_vec())
+                YamlValue::List(items.iter().filter_map(|it| it.evaluate_to_yaml(scope, origin)).collect_vec())
             }
             YamlTemplate::Map { conditions, .. }
                 if !conditions.iter().all(|condition| condition.evaluates_to_true(scope)) =>
@@ -104,8 +104,9 @@ impl YamlTemplate {
                 return None;
             }
             YamlTemplate::Map { entries, .. } => {
-                let entry =
-                    |(key, value): &(Box<str>, YamlTemplate)| Some((key.clone(), value.instantiate(scope, origin)?));
+                let entry = |(key, value): &(Box<str>, YamlTemplate)| {
+                    Some((key.clone(), value.evaluate_to_yaml(scope, origin)?))
+                };
                 YamlValue::Map(entries.iter().filter_map(entry).collect_vec())
             }
         };

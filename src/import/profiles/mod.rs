@@ -24,9 +24,9 @@ use super::apps::App;
 use super::message::{Message, UnusableInput, code};
 use crate::base::Collect;
 use crate::config::{Diagnostics, SourceId, Sources};
-use creates::OperatorCreationRule;
+use creates::OperatorCreatedObjectsRule;
 use matcher::WorkloadMatcher;
-use operator_rule::OperatorRule;
+use operator_rule::ReplicationAndOperatorRule;
 use query::ObjectQuery;
 
 pub(super) use creates::merge_operator_objects;
@@ -63,13 +63,13 @@ const BUILT_IN_PROFILE_FILES: &[(&str, &str)] = embedded! {
 };
 
 /// The parsed files of `shipped/`. An invalid file would be dropped here, but a test ensures that there is none.
-static BUILT_IN_PROFILES: LazyLock<Vec<Profile>> = LazyLock::new(|| {
+static BUILT_IN_PRODUCT_PROFILES: LazyLock<Vec<ProductProfile>> = LazyLock::new(|| {
     BUILT_IN_PROFILE_FILES.iter().filter_map(|(name, text)| parse_profile_text(name, text).ok()).collect_vec()
 });
 
 /// A parsed product profile: a TOML description of how an operator or other product behaves.
 #[derive(Clone, Debug)]
-pub(super) struct Profile {
+pub(super) struct ProductProfile {
     /// The path of the TOML file as the user wrote it, or the file name of a built-in profile.
     file: String,
     /// The profile's identifier, such as `cloudnative-pg`. A profile from `--profile` replaces the built-in one of that
@@ -79,20 +79,20 @@ pub(super) struct Profile {
     pub(super) product_name: String,
     /// Additional custom resource kinds that this profile reads, and for which no operator runs pods.
     extra_resource_queries: Vec<ObjectQuery>,
-    creation_rules: Vec<OperatorCreationRule>,
-    workload_rules: Vec<WorkloadRule>,
+    creation_rules: Vec<OperatorCreatedObjectsRule>,
+    workload_rules: Vec<ProfileWorkloadRule>,
     network: network::L2AndGatewaySettings,
 }
 
 /// A `[[workload]]` table of a profile file: which workloads it matches, and their operator and network settings.
 #[derive(Clone, Debug)]
-pub(super) struct WorkloadRule {
+pub(super) struct ProfileWorkloadRule {
     matchers: Vec<WorkloadMatcher>,
-    operator: Option<OperatorRule>,
-    network: network::NetworkRule,
+    operator: Option<ReplicationAndOperatorRule>,
+    network: network::WorkloadNetworkSettings,
 }
 
-impl WorkloadRule {
+impl ProfileWorkloadRule {
     fn matches(&self, app: &App<'_>) -> bool {
         self.matchers.iter().any(|matcher| matcher.matches(app))
     }
@@ -100,26 +100,26 @@ impl WorkloadRule {
 
 /// The built-in and user-supplied product profiles (TOML descriptions of operators and other products).
 #[derive(Clone, Debug, Default)]
-pub(super) struct Profiles {
-    user_profiles: Vec<Profile>,
+pub(super) struct ProductProfiles {
+    user_profiles: Vec<ProductProfile>,
 }
 
-impl Profiles {
+impl ProductProfiles {
     /// Iterates over the profiles from `--profile`, and then over the built-in profiles that they do not replace.
-    fn iter(&self) -> impl Iterator<Item = &Profile> {
-        let is_replaced = |shipped: &Profile| self.user_profiles.iter().any(|added| added.name == shipped.name);
-        self.user_profiles.iter().chain(BUILT_IN_PROFILES.iter().filter(move |shipped| !is_replaced(shipped)))
+    fn iter(&self) -> impl Iterator<Item = &ProductProfile> {
+        let is_replaced = |shipped: &ProductProfile| self.user_profiles.iter().any(|added| added.name == shipped.name);
+        self.user_profiles.iter().chain(BUILT_IN_PRODUCT_PROFILES.iter().filter(move |shipped| !is_replaced(shipped)))
     }
 
     /// Iterates over the `[[workload]]` tables of all profiles, in order of precedence. Callers use the first table
     /// that matches their workload and has the section that they need.
-    fn workload_rules(&self) -> impl Iterator<Item = (&Profile, &WorkloadRule)> {
+    fn workload_rules(&self) -> impl Iterator<Item = (&ProductProfile, &ProfileWorkloadRule)> {
         self.iter().flat_map(|profile| profile.workload_rules.iter().map(move |rule| (profile, rule)))
     }
 
     /// Returns a warning for each `--profile` file that applies to no workload.
-    pub(super) fn unused_profile_warnings(&self, apps: &[App<'_>]) -> Vec<Message> {
-        let is_used = |profile: &Profile| {
+    pub(super) fn warn_about_unused_profile_files(&self, apps: &[App<'_>]) -> Vec<Message> {
+        let is_used = |profile: &ProductProfile| {
             let is_created = |app: &App<'_>| {
                 let owner = app.object.owner_kind_and_name().map(|(kind, _)| kind);
                 let mut owner_queries = profile.creation_rules.iter().flat_map(|rule| &rule.owner_queries);
@@ -128,7 +128,7 @@ impl Profiles {
             !profile.network.is_empty()
                 || apps.iter().any(|app| is_created(app) || profile.workload_rules.iter().any(|rule| rule.matches(app)))
         };
-        let warning = |profile: &Profile| {
+        let warning = |profile: &ProductProfile| {
             let text = format!("the profile `{}` matches no workload of the input, so it is not used", profile.name);
             Message::warning(code::UNUSED_PROFILE, &profile.file, text)
                 .with_help("compare its `match` tables with the kinds, images and labels in the manifests")
@@ -136,7 +136,7 @@ impl Profiles {
         self.user_profiles.iter().filter(|profile| !is_used(profile)).map(warning).collect_vec()
     }
 
-    pub(super) fn add(&mut self, profile: Profile) -> Result<(), UnusableInput> {
+    pub(super) fn add_user_profile(&mut self, profile: ProductProfile) -> Result<(), UnusableInput> {
         if let Some(first) = self.user_profiles.iter().find(|added| added.name == profile.name) {
             let text = format!("{} already defines a profile named `{}`", first.file, profile.name);
             let error = Message::error(crate::config::code::DUPLICATE, profile.file, text);
@@ -149,19 +149,19 @@ impl Profiles {
     }
 }
 
-pub(super) fn parse_profile_text(name: &str, text: &str) -> Result<Profile, UnusableInput> {
+pub(super) fn parse_profile_text(name: &str, text: &str) -> Result<ProductProfile, UnusableInput> {
     let mut sources = Sources::new();
     let id = sources.add(name, text);
-    parse_profile_source(&sources, Some(id), &Diagnostics::new())
+    parse_and_validate_profile(&sources, Some(id), &Diagnostics::new())
 }
 
 /// Parses a profile (a TOML description of third-party software) from the file `id`, which is `None` if the file could
 /// not be read.
-pub(super) fn parse_profile_source(
+pub(super) fn parse_and_validate_profile(
     sources: &Sources,
     id: Option<SourceId>,
     problems: &Diagnostics,
-) -> Result<Profile, UnusableInput> {
-    let profile = id.map(|id| parse::parse_profile(sources, id, problems));
+) -> Result<ProductProfile, UnusableInput> {
+    let profile = id.map(|id| parse::parse_profile_toml(sources, id, problems));
     profile.filter(|_| !problems.has_errors()).ok_or_else(|| UnusableInput::from_diagnostics(sources, problems))
 }

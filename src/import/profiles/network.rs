@@ -2,7 +2,7 @@
 //! controllers and layer 2 announcers. `docs/networking.md` describes their keys.
 
 use super::matcher::parse_glob_patterns;
-use super::{Profile, Profiles};
+use super::{ProductProfile, ProductProfiles};
 use crate::base::{Collect, Span, Version};
 use crate::config::{Item, Reader, code};
 use crate::import::apps::App;
@@ -12,17 +12,17 @@ use crate::import::syntax::tree::YamlNode;
 
 /// The networking settings in a `[[workload]]` table of a profile (a TOML description of third-party software).
 #[derive(Clone, Debug, Default)]
-pub(crate) struct NetworkRule {
-    pub(crate) shutdown: Option<GracefulShutdownRule>,
+pub(crate) struct WorkloadNetworkSettings {
+    pub(crate) shutdown: Option<GracefulShutdownBehaviour>,
     /// The built-in proxy model (nginx or Envoy) to simulate if the workload is a proxy that serves Gateways.
-    pub(crate) router: Option<RouterPreset>,
+    pub(crate) router: Option<ProxyPreset>,
     pub(crate) role: Option<NetworkRole>,
     /// The setting that makes a CNI plugin replace kube-proxy.
     pub(crate) replaces_kube_proxy: Option<ConfigMapFeatureFlag>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RouterPreset {
+pub(crate) enum ProxyPreset {
     Nginx,
     Envoy,
 }
@@ -39,7 +39,7 @@ pub(crate) enum NetworkRole {
 
 /// How a server, such as CoreDNS, keeps serving after its pod starts to terminate.
 #[derive(Clone, Debug)]
-pub(crate) struct GracefulShutdownRule {
+pub(crate) struct GracefulShutdownBehaviour {
     /// Whether the server waits in its preStop hook. Otherwise it waits after SIGTERM.
     pub(crate) is_in_pre_stop: bool,
     /// The name of the setting that holds the shutdown duration in the pods' arguments, environment, annotations or
@@ -91,7 +91,7 @@ pub(crate) struct L2Announcer {
     /// The `loadBalancerClass` values of the Services whose addresses are announced. Services without a class count
     /// too.
     pub(crate) load_balancer_classes: Vec<GlobPattern>,
-    pub(crate) lease: Option<LeaseSettings>,
+    pub(crate) lease: Option<LeaderElectionLeaseSettings>,
     /// For each boolean key of `l2_announcement`, the first version of the announcing product for which the key is
     /// true.
     pub(crate) feature_min_versions: Vec<(String, Version)>,
@@ -99,7 +99,7 @@ pub(crate) struct L2Announcer {
 
 /// The ConfigMap keys for a leader election's lease duration and renew deadline, each with its default value.
 #[derive(Clone, Debug)]
-pub(crate) struct LeaseSettings {
+pub(crate) struct LeaderElectionLeaseSettings {
     pub(crate) config_map: String,
     pub(crate) duration: LeaseTiming,
     pub(crate) renew_deadline: LeaseTiming,
@@ -174,9 +174,9 @@ fn parse_table<T>(item: &Item<'_>, parse: impl FnOnce(&mut Reader<'_>) -> T) -> 
     Some(parsed)
 }
 
-impl NetworkRule {
-    pub(super) fn parse(reader: &mut Reader<'_>) -> NetworkRule {
-        let shutdown = |reader: &mut Reader<'_>| GracefulShutdownRule {
+impl WorkloadNetworkSettings {
+    pub(super) fn parse(reader: &mut Reader<'_>) -> WorkloadNetworkSettings {
+        let shutdown = |reader: &mut Reader<'_>| GracefulShutdownBehaviour {
             is_in_pre_stop: reader.optional("phase").choice(&[("lameduck", false), ("pre-stop", true)]) == Some(true),
             duration_setting_name: read_optional_string(reader, "setting"),
             default_duration: reader.optional("default").span().unwrap_or_default(),
@@ -194,9 +194,9 @@ impl NetworkRule {
             ("speaker", NetworkRole::L2Speaker),
             ("gateway-controller", NetworkRole::GatewayController),
         ];
-        NetworkRule {
+        WorkloadNetworkSettings {
             shutdown: parse_table(&reader.optional("shutdown"), shutdown),
-            router: reader.optional("router").choice(&[("nginx", RouterPreset::Nginx), ("envoy", RouterPreset::Envoy)]),
+            router: reader.optional("router").choice(&[("nginx", ProxyPreset::Nginx), ("envoy", ProxyPreset::Envoy)]),
             role: reader.optional("network_role").choice(&roles),
             replaces_kube_proxy: parse_table(&reader.optional("replaces_kube_proxy"), switch),
         }
@@ -221,7 +221,7 @@ impl L2Announcer {
             key: read_required_string(reader, "key"),
             default: reader.required("default").span().unwrap_or_default(),
         };
-        let lease = |reader: &mut Reader<'_>| LeaseSettings {
+        let lease = |reader: &mut Reader<'_>| LeaderElectionLeaseSettings {
             config_map: read_required_string(reader, "config_map"),
             duration: parse_table(&reader.required("duration"), timing).unwrap_or_default(),
             renew_deadline: parse_table(&reader.required("renew_deadline"), timing).unwrap_or_default(),
@@ -298,15 +298,19 @@ fn parse_manifests(item: &Item<'_>) -> Vec<YamlNode> {
     Vec::new()
 }
 
-impl Profile {
+impl ProductProfile {
     /// Whether one of this profile's `[[workload]]` tables matches `app` and has network settings that satisfy
     /// `is_wanted`.
-    pub(crate) fn has_network_rule_for(&self, app: &App<'_>, is_wanted: impl Fn(&NetworkRule) -> bool) -> bool {
+    pub(crate) fn has_network_rule_for(
+        &self,
+        app: &App<'_>,
+        is_wanted: impl Fn(&WorkloadNetworkSettings) -> bool,
+    ) -> bool {
         self.workload_rules.iter().any(|rule| is_wanted(&rule.network) && rule.matches(app))
     }
 
     /// Returns the first of `apps` that this profile recognizes as having the network role `role`, such as DNS cache.
-    pub(crate) fn find_workload_with_role<'r, 'a>(
+    pub(crate) fn find_workload_with_network_role<'r, 'a>(
         &self,
         apps: &'r [App<'a>],
         role: NetworkRole,
@@ -315,23 +319,23 @@ impl Profile {
     }
 }
 
-impl Profiles {
+impl ProductProfiles {
     /// Finds the first `[[workload]]` table that matches `app` and for whose network settings `pick` returns a value.
     /// Returns that value and the profile that contains the table.
     pub(crate) fn find_network_setting<'p, T>(
         &'p self,
         app: &App<'_>,
-        pick: impl Fn(&'p NetworkRule) -> Option<T>,
-    ) -> Option<(&'p Profile, T)> {
+        pick: impl Fn(&'p WorkloadNetworkSettings) -> Option<T>,
+    ) -> Option<(&'p ProductProfile, T)> {
         self.workload_rules()
             .find_map(|(profile, rule)| Some((profile, pick(&rule.network).filter(|_| rule.matches(app))?)))
     }
 
-    pub(crate) fn l2_announcers(&self) -> impl Iterator<Item = (&Profile, &L2Announcer)> {
+    pub(crate) fn l2_announcers(&self) -> impl Iterator<Item = (&ProductProfile, &L2Announcer)> {
         self.iter().filter_map(|profile| Some((profile, profile.network.l2.as_ref()?)))
     }
 
-    pub(crate) fn gateway_controllers(&self) -> impl Iterator<Item = (&Profile, &GatewayController)> {
+    pub(crate) fn gateway_controllers(&self) -> impl Iterator<Item = (&ProductProfile, &GatewayController)> {
         self.iter().flat_map(|profile| profile.network.gateways.iter().map(move |gateway| (profile, gateway)))
     }
 }

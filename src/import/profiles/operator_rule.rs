@@ -16,7 +16,7 @@ use crate::world::spec::{EVICTION_WEBHOOK_SCHEMA, OPERATOR_SETTINGS_SCHEMA, REPL
 const PREDEFINED_EXPRESSION_VARIABLES: [&str; 4] = ["instance", "pod", "config", "classes"];
 /// The keys that a `[[workload]]` table of a profile file may have only if it also has a `replication` or `evictions`
 /// table.
-const KEYS_NEEDING_REPLICATION_OR_EVICTIONS: [&str; 15] = [
+const REPLICATION_OR_EVICTION_ONLY_KEYS: [&str; 15] = [
     "group_by",
     "min_members",
     "members",
@@ -37,7 +37,7 @@ const KEYS_NEEDING_REPLICATION_OR_EVICTIONS: [&str; 15] = [
 /// How the workloads that a profile's `[[workload]]` table matches replicate data, and how their operator or eviction
 /// webhook behaves during a drain.
 #[derive(Clone, Debug)]
-pub(super) struct OperatorRule {
+pub(super) struct ReplicationAndOperatorRule {
     /// Whether the workloads are a replicated application.
     pub(super) is_replicated: bool,
     /// Workloads with the same value of this label form one installation, such as one database cluster. If `None`, each
@@ -50,8 +50,8 @@ pub(super) struct OperatorRule {
     /// Label patterns that select which of the matched workloads vote in a quorum. Defaults to those that hold data.
     pub(super) voters: Option<LabelPatterns>,
     /// The labels that the leader's pod gets at run time. A pod with any one of them is the leader.
-    pub(super) leader_labels: Vec<RoleLabel>,
-    pub(super) follower_labels: Vec<RoleLabel>,
+    pub(super) leader_labels: Vec<LeaderOrFollowerLabel>,
+    pub(super) follower_labels: Vec<LeaderOrFollowerLabel>,
     /// If true, a replicated application is recognized only if a Service selects its leader pod.
     pub(super) needs_leader_service: bool,
     /// Finds the custom resource from which an operator creates the matched workloads.
@@ -64,12 +64,12 @@ pub(super) struct OperatorRule {
     pub(super) eviction_webhook_pods: Option<LabelPatterns>,
     /// The scenario settings to apply: first the unconditional ones, then those of each `[[workload.when]]` table.
     /// Later entries override earlier ones.
-    pub(super) conditional_settings: Vec<ConditionalProfileSettings>,
+    pub(super) conditional_settings: Vec<ConditionalScenarioSettings>,
 }
 
 /// A pod label that marks a member of a replicated application as its leader or as a follower.
 #[derive(Clone, Debug)]
-pub(super) struct RoleLabel {
+pub(super) struct LeaderOrFollowerLabel {
     pub(super) key: String,
     pub(super) value: String,
 }
@@ -84,9 +84,9 @@ pub(super) struct StorageProvisioner {
 
 /// Scenario settings for a workload that apply only if all of `conditions` are true.
 #[derive(Clone, Debug)]
-pub(super) struct ConditionalProfileSettings {
+pub(super) struct ConditionalScenarioSettings {
     pub(super) conditions: Vec<Expression>,
-    pub(super) assignments: Vec<KeyAssignment>,
+    pub(super) assignments: Vec<ScenarioKeyAssignment>,
     /// The `replication` keys whose values follow from the software's design. They are not marked as assumptions.
     pub(super) certain_replication_keys: Vec<String>,
     pub(super) unsimulated_feature: Option<UnsimulatedFeatureNote>,
@@ -94,14 +94,14 @@ pub(super) struct ConditionalProfileSettings {
 
 /// A scenario key to set for a matched workload, and its value.
 #[derive(Clone, Debug)]
-pub(super) struct KeyAssignment {
+pub(super) struct ScenarioKeyAssignment {
     /// The dotted name of the scenario setting to assign, such as `replication.copies`.
     pub(super) key: String,
-    pub(super) value: AssignedValue,
+    pub(super) value: LiteralOrComputedValue,
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum AssignedValue {
+pub(super) enum LiteralOrComputedValue {
     /// A validated literal value, formatted as TOML.
     Literal(String),
     /// A template that computes the value from Kubernetes objects. The table and setting definitions are used to
@@ -117,13 +117,13 @@ pub(super) struct UnsimulatedFeatureNote {
     pub(super) fix: String,
 }
 
-impl OperatorRule {
+impl ReplicationAndOperatorRule {
     /// Parses the replication and operator settings in a `[[workload]]` table of a profile file. `None` if the table
     /// has neither `replication` nor `evictions`.
-    pub(super) fn parse(reader: &mut Reader<'_>) -> Option<OperatorRule> {
+    pub(super) fn parse(reader: &mut Reader<'_>) -> Option<ReplicationAndOperatorRule> {
         let [replicates, evicts] = ["replication", "evictions"].map(|key| reader.optional(key).is_given());
         if !replicates && !evicts {
-            let items = KEYS_NEEDING_REPLICATION_OR_EVICTIONS.map(|key| reader.optional(key));
+            let items = REPLICATION_OR_EVICTION_ONLY_KEYS.map(|key| reader.optional(key));
             for item in items.iter().filter(|item| item.is_given()) {
                 item.error(code::MISSING, format!("`{}` needs a `replication` or `evictions` table", item.path()));
             }
@@ -133,20 +133,20 @@ impl OperatorRule {
         let resource = ObjectQuery::parse(&reader.optional("resource"), &names);
         let lookups = NamedObjectQueries::parse(&reader.optional("lookup"), &mut names);
         let mut evictions_of = None;
-        let mut cases = vec![ConditionalProfileSettings::parse(reader, Vec::new(), &names, Some(&mut evictions_of))];
+        let mut cases = vec![ConditionalScenarioSettings::parse(reader, Vec::new(), &names, Some(&mut evictions_of))];
         for mut reader in reader.optional("when").tables() {
             let conditions = parse_string_or_list(&reader.required("if"), |text| Expression::parse(text, &names));
-            cases.push(ConditionalProfileSettings::parse(&mut reader, conditions, &names, None));
+            cases.push(ConditionalScenarioSettings::parse(&mut reader, conditions, &names, None));
             reader.finish();
         }
-        let rule = OperatorRule {
+        let rule = ReplicationAndOperatorRule {
             is_replicated: replicates,
             group_by_label: reader.optional("group_by").string().map(str::to_owned),
             min_members: reader.optional("min_members").u32(1..=u32::MAX).unwrap_or(1),
             members: LabelPatterns::parse(&reader.optional("members")),
             voters: LabelPatterns::parse(&reader.optional("voters")),
-            leader_labels: parse_string_or_list(&reader.optional("leader_labels"), RoleLabel::parse),
-            follower_labels: parse_string_or_list(&reader.optional("follower_labels"), RoleLabel::parse),
+            leader_labels: parse_string_or_list(&reader.optional("leader_labels"), LeaderOrFollowerLabel::parse),
+            follower_labels: parse_string_or_list(&reader.optional("follower_labels"), LeaderOrFollowerLabel::parse),
             needs_leader_service: reader.optional("needs_leader_service").bool().unwrap_or(false),
             pdb_name_patterns: parse_string_or_list(&reader.optional("pdbs"), |text| {
                 ExpressionTemplate::parse(text, &names)
@@ -166,7 +166,7 @@ impl OperatorRule {
         let sets = |key: &str, is_wanted: &dyn Fn(&str) -> bool| {
             let mut all =
                 self.conditional_settings.iter().flat_map(|case| &case.assignments).filter(|it| it.key == key);
-            all.any(|it| if let AssignedValue::Literal(value) = &it.value { is_wanted(value) } else { true })
+            all.any(|it| if let LiteralOrComputedValue::Literal(value) = &it.value { is_wanted(value) } else { true })
         };
         let needs_leader = !self.leader_labels.is_empty()
             || sets("replication.switchover", &|value| value != "\"never\"")
@@ -187,10 +187,10 @@ fn parse_string_or_list<T>(item: &Item<'_>, parse: impl Fn(&str) -> Result<T, St
     items.iter().filter_map(parsed).collect_vec()
 }
 
-impl RoleLabel {
-    fn parse(text: &str) -> Result<RoleLabel, String> {
+impl LeaderOrFollowerLabel {
+    fn parse(text: &str) -> Result<LeaderOrFollowerLabel, String> {
         let (key, value) = text.split_once('=').ok_or("expected a label and its value, such as \"role=leader\"")?;
-        Ok(RoleLabel { key: key.trim().to_owned(), value: value.trim().to_owned() })
+        Ok(LeaderOrFollowerLabel { key: key.trim().to_owned(), value: value.trim().to_owned() })
     }
 }
 
@@ -203,7 +203,7 @@ impl StorageProvisioner {
     }
 }
 
-impl ConditionalProfileSettings {
+impl ConditionalScenarioSettings {
     /// Parses the scenario settings in a `[[workload]]` or `[[workload.when]]` table of a profile file. If
     /// `evictions_of` is given, it receives the label patterns in `evictions.of`, a key that only `[[workload]]` may
     /// have.
@@ -212,15 +212,16 @@ impl ConditionalProfileSettings {
         conditions: Vec<Expression>,
         variables: &[&str],
         evictions_of: Option<&mut Option<LabelPatterns>>,
-    ) -> ConditionalProfileSettings {
+    ) -> ConditionalScenarioSettings {
         let mut assignments = Vec::new();
         if let Some(table) = reader.optional("replication").table() {
             assignments.extend(parse_assignments(&REPLICATION_SETTINGS_SCHEMA, table, variables));
         }
         if let Some(mut table) = reader.optional("operator").table() {
             for (key, field) in table.optional("fields").entries() {
-                let value = AssignedValue::Literal(toml_string(field.string().unwrap_or_default()));
-                assignments.push(KeyAssignment { key: format!("operator.fields.{}", printed_key(&key.name)), value });
+                let value = LiteralOrComputedValue::Literal(toml_string(field.string().unwrap_or_default()));
+                assignments
+                    .push(ScenarioKeyAssignment { key: format!("operator.fields.{}", printed_key(&key.name)), value });
             }
             assignments.extend(parse_assignments(&OPERATOR_SETTINGS_SCHEMA, table, variables));
         }
@@ -240,26 +241,31 @@ impl ConditionalProfileSettings {
             let [field, message, fix] = texts.map(str::to_owned);
             UnsimulatedFeatureNote { field, message, fix }
         });
-        ConditionalProfileSettings { conditions, assignments, certain_replication_keys, unsimulated_feature }
+        ConditionalScenarioSettings { conditions, assignments, certain_replication_keys, unsimulated_feature }
     }
 }
 
 /// Parses a TOML `table` of scenario settings, whose valid keys are in `entry`. Literals are validated now, and
 /// `$(...)` expressions when they are evaluated.
-fn parse_assignments(entry: &'static CatalogEntry, mut table: Reader<'_>, variables: &[&str]) -> Vec<KeyAssignment> {
+fn parse_assignments(
+    entry: &'static CatalogEntry,
+    mut table: Reader<'_>,
+    variables: &[&str],
+) -> Vec<ScenarioKeyAssignment> {
     let (mut assignments, mut literals) = (Vec::new(), Vec::new());
     for setting in entry.settings {
         let item = table.optional(setting.key);
         let value = match item.is_string().then(|| item.string()).flatten().filter(|text| text.contains("$(")) {
             Some(_) => parse_string_or_list(&item, |text| ExpressionTemplate::parse(text, variables))
                 .pop()
-                .map(|template| AssignedValue::Computed(entry, setting, template)),
+                .map(|template| LiteralOrComputedValue::Computed(entry, setting, template)),
             None => {
                 literals.push(setting.key);
-                item.value().map(|value| AssignedValue::Literal(printed_value(value)))
+                item.value().map(|value| LiteralOrComputedValue::Literal(printed_value(value)))
             }
         };
-        assignments.extend(value.map(|value| KeyAssignment { key: format!("{}.{}", entry.name, setting.key), value }));
+        assignments
+            .extend(value.map(|value| ScenarioKeyAssignment { key: format!("{}.{}", entry.name, setting.key), value }));
     }
     SettingValues::read_listed_keys_else_defaults(entry, &literals, &mut table);
     table.finish();

@@ -1,11 +1,11 @@
 //! Parses a product profile (a TOML description of an operator or other product), and reports all its errors at once.
 
-use super::creates::OperatorCreationRule;
+use super::creates::OperatorCreatedObjectsRule;
 use super::matcher::WorkloadMatcher;
-use super::network::{L2AndGatewaySettings, NetworkRule};
-use super::operator_rule::OperatorRule;
+use super::network::{L2AndGatewaySettings, WorkloadNetworkSettings};
+use super::operator_rule::ReplicationAndOperatorRule;
 use super::query::ObjectQuery;
-use super::{Profile, WorkloadRule};
+use super::{ProductProfile, ProfileWorkloadRule};
 use crate::base::Collect;
 use crate::config::{Diagnostics, Reader, SourceId, Sources, parse};
 
@@ -13,7 +13,7 @@ const PROFILE_SCHEMA_VERSION: u32 = 1;
 
 /// Parses a profile (a TOML description of third-party software) from the file `id`. The result is valid only if no
 /// error was reported to `problems`.
-pub(super) fn parse_profile(sources: &Sources, id: SourceId, problems: &Diagnostics) -> Profile {
+pub(super) fn parse_profile_toml(sources: &Sources, id: SourceId, problems: &Diagnostics) -> ProductProfile {
     let root = parse(sources, id, problems);
     let mut reader = Reader::new(&root, problems);
     let _ = reader.optional("schema").u32(PROFILE_SCHEMA_VERSION..=PROFILE_SCHEMA_VERSION);
@@ -23,13 +23,13 @@ pub(super) fn parse_profile(sources: &Sources, id: SourceId, problems: &Diagnost
     let _ = (reader.optional("version").string(), reader.optional("sources").names());
     let reads = ObjectQuery::parse_all(&reader.optional("reads"));
     let creates = reader.optional("creates").tables();
-    let creates = creates.into_iter().map(|it| OperatorCreationRule::parse(it, sources)).collect_vec();
+    let creates = creates.into_iter().map(|it| OperatorCreatedObjectsRule::parse(it, sources)).collect_vec();
     let network = L2AndGatewaySettings::parse(&mut reader);
     let needs_workload = creates.is_empty() && network.is_empty();
     let workloads = if needs_workload { reader.required("workload") } else { reader.optional("workload") };
     let workloads = workloads.tables().into_iter().map(parse_workload_rule).collect_vec();
     reader.finish();
-    Profile {
+    ProductProfile {
         file: sources.get(id).map(|source| source.name.clone()).unwrap_or_default(),
         name: name.to_owned(),
         product_name: product.to_owned(),
@@ -40,11 +40,11 @@ pub(super) fn parse_profile(sources: &Sources, id: SourceId, problems: &Diagnost
     }
 }
 
-fn parse_workload_rule(mut reader: Reader<'_>) -> WorkloadRule {
-    let rule = WorkloadRule {
+fn parse_workload_rule(mut reader: Reader<'_>) -> ProfileWorkloadRule {
+    let rule = ProfileWorkloadRule {
         matchers: WorkloadMatcher::parse_alternatives(&reader.required("match")),
-        operator: OperatorRule::parse(&mut reader),
-        network: NetworkRule::parse(&mut reader),
+        operator: ReplicationAndOperatorRule::parse(&mut reader),
+        network: WorkloadNetworkSettings::parse(&mut reader),
     };
     reader.finish();
     rule

@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::claims::StorageSystemPvcs;
 use super::expression::{ExprValue, ExprVariables};
 use super::matcher::LabelPatterns;
-use super::operator_rule::OperatorRule;
+use super::operator_rule::ReplicationAndOperatorRule;
 use super::roles::ServicesByLabel;
-use super::scenario_keys::ProductSettings;
-use super::{Profile, Profiles};
+use super::scenario_keys::InstallationSettings;
+use super::{ProductProfile, ProductProfiles};
 use crate::base::Collect;
 use crate::import::apps::lifecycle::shutdown::mounted_config_maps;
 use crate::import::apps::scheduling::inventory::NodeInventory;
@@ -26,9 +26,9 @@ use crate::world::spec::MAX_DATA_COPIES_OR_VOLUMES;
 
 /// The workloads that form one installation of known software, such as a database cluster, and the `[[workload]]` table
 /// that matched them.
-struct ProductInstance<'p> {
-    profile: &'p Profile,
-    rule: &'p OperatorRule,
+struct SoftwareInstallation<'p> {
+    profile: &'p ProductProfile,
+    rule: &'p ReplicationAndOperatorRule,
     /// The name of this installation, such as a database cluster's name: the value of the label that groups its
     /// workloads (`group_by`), or else the name of its only workload.
     instance: String,
@@ -37,15 +37,15 @@ struct ProductInstance<'p> {
 }
 
 /// An installation of known software, such as a database cluster, with its scenario settings.
-struct ConfiguredProduct<'p> {
-    installation: ProductInstance<'p>,
-    settings: ProductSettings,
+struct InstallationWithSettings<'p> {
+    installation: SoftwareInstallation<'p>,
+    settings: InstallationSettings,
 }
 
 /// The installations of known software, such as operators and databases, among the imported workloads.
 #[derive(Default)]
-pub(crate) struct DetectedProducts<'p, 'a> {
-    products: Vec<ConfiguredProduct<'p>>,
+pub(crate) struct DetectedInstallations<'p, 'a> {
+    products: Vec<InstallationWithSettings<'p>>,
     /// The indexes of the workloads behind each Service that selects pods by a leader or follower label.
     pub(crate) workloads_by_role_service: BTreeMap<ObjectId<'a>, BTreeSet<usize>>,
     /// The PodDisruptionBudgets that an operator changes during a drain, so that their present limits do not apply.
@@ -54,18 +54,18 @@ pub(crate) struct DetectedProducts<'p, 'a> {
 }
 
 /// The imported workloads and objects among which installations of known software are detected.
-struct ProfileMatchInput<'c, 'a> {
+struct InstallationDetectionInput<'c, 'a> {
     apps: &'c [App<'a>],
     index: &'c ObjectIndex<'a>,
     services: ServicesByLabel<'a>,
     format_location: &'c dyn Fn(YamlRef<'_>) -> String,
 }
 
-impl Profiles {
+impl ProductProfiles {
     /// Groups the workloads into installations, such as one database cluster. Each workload uses the first matching
     /// `[[workload]]` table that has `replication` or `evictions` settings.
-    fn group_into_product_instances(&self, apps: &[App<'_>]) -> Vec<ProductInstance<'_>> {
-        let mut all: Vec<ProductInstance<'_>> = Vec::new();
+    fn group_workloads_into_installations(&self, apps: &[App<'_>]) -> Vec<SoftwareInstallation<'_>> {
+        let mut all: Vec<SoftwareInstallation<'_>> = Vec::new();
         let mut groups: BTreeMap<(&str, &str), Vec<usize>> = BTreeMap::new();
         for (index, app) in apps.iter().enumerate() {
             let mut matching = self.workload_rules().filter(|(_, rule)| rule.matches(app));
@@ -81,7 +81,7 @@ impl Profiles {
                 None => {
                     known.push(all.len());
                     let instance = instance.to_owned();
-                    all.push(ProductInstance { profile, rule, instance, workload_indices: vec![index] });
+                    all.push(SoftwareInstallation { profile, rule, instance, workload_indices: vec![index] });
                 }
             }
         }
@@ -90,29 +90,30 @@ impl Profiles {
 
     /// Finds the installations of known software, such as databases and operators, among the workloads.
     /// `format_location` formats a location as `FILE:LINE`.
-    pub(crate) fn detect_installed_products<'p, 'a>(
+    pub(crate) fn detect_software_installations<'p, 'a>(
         &'p self,
         objects: &[Object<'a>],
         apps: &[App<'a>],
         index: &ObjectIndex<'a>,
         format_location: &dyn Fn(YamlRef<'_>) -> String,
-    ) -> DetectedProducts<'p, 'a> {
-        let context = ProfileMatchInput { apps, index, services: ServicesByLabel::new(objects), format_location };
-        let mut products = DetectedProducts::default();
-        for mut installation in self.group_into_product_instances(apps) {
+    ) -> DetectedInstallations<'p, 'a> {
+        let context =
+            InstallationDetectionInput { apps, index, services: ServicesByLabel::new(objects), format_location };
+        let mut products = DetectedInstallations::default();
+        for mut installation in self.group_workloads_into_installations(apps) {
             // Move a workload that holds data to the front, because the first workload gets the replication settings.
             let members = installation.workloads_with_labels(installation.rule.members.as_ref(), apps);
             let first = installation.workload_indices.iter().position(|index| members.contains(index));
             installation.workload_indices.swap(0, first.unwrap_or(0));
-            if installation.meets_rule_preconditions(&context) {
-                products.apply_profile_and_add_product(installation, &context);
+            if installation.meets_pod_and_service_requirements(&context) {
+                products.add_installation_with_settings(installation, &context);
             }
         }
         products
     }
 }
 
-impl ProductInstance<'_> {
+impl SoftwareInstallation<'_> {
     /// Returns the indices of this installation's workloads whose pod labels match `labels`, or all indices if it is
     /// `None`.
     fn workloads_with_labels(&self, labels: Option<&LabelPatterns>, apps: &[App<'_>]) -> Vec<usize> {
@@ -120,12 +121,15 @@ impl ProductInstance<'_> {
         self.workload_indices.iter().copied().filter(matches).collect_vec()
     }
 
-    fn meets_rule_preconditions(&self, context: &ProfileMatchInput<'_, '_>) -> bool {
+    fn meets_pod_and_service_requirements(&self, context: &InstallationDetectionInput<'_, '_>) -> bool {
         let apps = || self.workload_indices.iter().map(|index| &context.apps[*index]);
         let pods =
             |app: &App<'_>| if app.workload_kind == WorkloadKind::DaemonSet { u32::MAX } else { app.replicas.value };
         let has_leader_service = |app: &App<'_>| {
-            !context.services.services_selecting_role(&self.rule.leader_labels, app, context.apps).is_empty()
+            !context
+                .services
+                .services_selecting_leader_or_follower(&self.rule.leader_labels, app, context.apps)
+                .is_empty()
         };
         apps().map(pods).fold(0, u32::saturating_add) >= self.rule.min_members
             && (!self.rule.needs_leader_service || apps().any(has_leader_service))
@@ -136,7 +140,7 @@ impl ProductInstance<'_> {
     fn expression_variables<'a>(
         &self,
         claims: &StorageSystemPvcs<'a>,
-        context: &ProfileMatchInput<'_, 'a>,
+        context: &InstallationDetectionInput<'_, 'a>,
     ) -> ExprVariables<'a> {
         let (app, mut scope) = (&context.apps[self.workload_indices[0]], ExprVariables::default());
         let mounted = mounted_config_maps(app, context.index);
@@ -150,7 +154,7 @@ impl ProductInstance<'_> {
 
     /// If the installation has several workloads, sets `replication.with` to the other workloads that hold data, and
     /// `replication.voters` to those that form the quorum.
-    fn set_member_and_voter_lists(&self, settings: &mut ProductSettings, apps: &[App<'_>]) {
+    fn set_data_member_and_voter_workloads(&self, settings: &mut InstallationSettings, apps: &[App<'_>]) {
         let (first, location) = (self.workload_indices[0], apps[self.workload_indices[0]].object.yaml.location());
         let members = self.workloads_with_labels(self.rule.members.as_ref(), apps);
         let with = members.iter().copied().filter(|index| *index != first).collect_vec();
@@ -158,11 +162,11 @@ impl ProductInstance<'_> {
             settings.set_from_input("replication.with", workload_names_as_toml(&with, apps), location);
         }
         let voters = self.rule.voters.as_ref().map(|labels| self.workloads_with_labels(Some(labels), apps));
-        match voters.filter(|_| settings.value("replication.quorum") == Some("\"majority\"")) {
+        match voters.filter(|_| settings.setting_value("replication.quorum") == Some("\"majority\"")) {
             // No workload votes in the quorum. That can be valid: Kafka's quorum may be a separate ZooKeeper ensemble.
             Some(voters) if voters.is_empty() => {
-                settings.remove("replication.quorum");
-                if settings.value("replication.min_in_sync").is_none() {
+                settings.remove_setting("replication.quorum");
+                if settings.setting_value("replication.min_in_sync").is_none() {
                     let message = format!("`voters` of the profile `{}` matches no workload", self.profile.name);
                     let fix = "correct `voters`, or add the voting workloads";
                     settings.unsimulated_inputs.push(Gap::for_field(
@@ -185,11 +189,11 @@ fn workload_names_as_toml<'i>(indexes: impl IntoIterator<Item = &'i usize>, apps
     toml_array(indexes.into_iter().map(|index| toml_string(&apps[*index].name)))
 }
 
-impl<'p, 'a> DetectedProducts<'p, 'a> {
-    fn apply_profile_and_add_product(
+impl<'p, 'a> DetectedInstallations<'p, 'a> {
+    fn add_installation_with_settings(
         &mut self,
-        installation: ProductInstance<'p>,
-        context: &ProfileMatchInput<'_, 'a>,
+        installation: SoftwareInstallation<'p>,
+        context: &InstallationDetectionInput<'_, 'a>,
     ) {
         let (rule, apps) = (installation.rule, context.apps);
         let App { object, workload_kind, .. } = apps[installation.workload_indices[0]];
@@ -198,8 +202,9 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
         let mut scope = installation.expression_variables(&claims, context);
         let resource = self.bind_custom_resource(&installation, &mut scope, context);
         rule.lookups.bind_results_as_variables(&mut scope, context.index, object.namespace);
-        let mut settings = ProductSettings::from_matching_cases(installation.profile, rule, &scope, &object);
-        if let Some(resource) = resource.filter(|_| settings.value("operator.resource").is_none()) {
+        let mut settings =
+            InstallationSettings::from_settings_whose_conditions_hold(installation.profile, rule, &scope, &object);
+        if let Some(resource) = resource.filter(|_| settings.setting_value("operator.resource").is_none()) {
             settings.set_from_input("operator.resource", toml_string(&resource), object.yaml.location());
         }
         if let Some(location) = claims.example_location.filter(|_| workload_kind == WorkloadKind::DaemonSet) {
@@ -211,20 +216,20 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
             );
         }
         if rule.is_replicated {
-            installation.set_member_and_voter_lists(&mut settings, apps);
+            installation.set_data_member_and_voter_workloads(&mut settings, apps);
             self.record_leader_follower_services(&installation, &mut settings, context);
             self.record_operator_managed_pdbs(&installation, &mut settings, &scope, context);
         }
-        self.products.push(ConfiguredProduct { installation, settings });
+        self.products.push(InstallationWithSettings { installation, settings });
     }
 
     /// Finds the custom resource from which an operator creates the installation, makes it the object that expressions
     /// in `scope` read, and returns its name. Warns if it is not in the input.
     fn bind_custom_resource(
         &mut self,
-        installation: &ProductInstance<'_>,
+        installation: &SoftwareInstallation<'_>,
         scope: &mut ExprVariables<'a>,
-        context: &ProfileMatchInput<'_, 'a>,
+        context: &InstallationDetectionInput<'_, 'a>,
     ) -> Option<String> {
         let (query, workload) =
             (installation.rule.custom_resource.as_ref()?, context.apps[installation.workload_indices[0]].object);
@@ -249,17 +254,19 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
     /// is simulated.
     fn record_leader_follower_services(
         &mut self,
-        installation: &ProductInstance<'_>,
-        settings: &mut ProductSettings,
-        context: &ProfileMatchInput<'_, 'a>,
+        installation: &SoftwareInstallation<'_>,
+        settings: &mut InstallationSettings,
+        context: &InstallationDetectionInput<'_, 'a>,
     ) {
         let rule = installation.rule;
         for (labels, role) in [(&rule.leader_labels, "\"leader\""), (&rule.follower_labels, "\"followers\"")] {
             for index in &installation.workload_indices {
-                for service in context.services.services_selecting_role(labels, &context.apps[*index], context.apps) {
+                for service in
+                    context.services.services_selecting_leader_or_follower(labels, &context.apps[*index], context.apps)
+                {
                     self.workloads_by_role_service.entry(service.identity()).or_default().insert(*index);
-                    if settings.value("replication.service").is_none()
-                        && settings.value("replication.leader") == Some("true")
+                    if settings.setting_value("replication.service").is_none()
+                        && settings.setting_value("replication.leader") == Some("true")
                     {
                         settings.set_from_input("replication.service", role, service.yaml.location());
                     }
@@ -272,13 +279,15 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
     /// operator is treated as managing no PDB.
     fn record_operator_managed_pdbs(
         &mut self,
-        installation: &ProductInstance<'_>,
-        settings: &mut ProductSettings,
+        installation: &SoftwareInstallation<'_>,
+        settings: &mut InstallationSettings,
         scope: &ExprVariables<'_>,
-        context: &ProfileMatchInput<'_, 'a>,
+        context: &InstallationDetectionInput<'_, 'a>,
     ) {
         let rule = installation.rule;
-        if rule.pdb_name_patterns.is_empty() || settings.value("operator.pdb").is_none_or(|pdb| pdb == "\"none\"") {
+        if rule.pdb_name_patterns.is_empty()
+            || settings.setting_value("operator.pdb").is_none_or(|pdb| pdb == "\"none\"")
+        {
             return;
         }
         let names = rule
@@ -292,11 +301,11 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
                 && installation
                     .workload_indices
                     .iter()
-                    .any(|index| rule.pdb_selects_pods_in_any_role(pdb, &context.apps[*index]))
+                    .any(|index| rule.pdb_selects_ignoring_leader_labels(pdb, &context.apps[*index]))
         };
         let own = context.index.all_of_kind("PodDisruptionBudget").filter(is_own).collect_vec();
         if own.is_empty() {
-            settings.remove("operator.pdb");
+            settings.remove_setting("operator.pdb");
         }
         self.operator_pdbs.extend(own.iter().map(Object::identity));
     }
@@ -311,7 +320,7 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
     /// Adds the replication and operator settings of each detected installation to its workloads. Call this after
     /// autoscalers have been applied.
     pub(crate) fn add_replication_settings(&self, apps: &mut [App<'_>]) {
-        for ConfiguredProduct { installation, settings } in &self.products {
+        for InstallationWithSettings { installation, settings } in &self.products {
             let first = installation.workload_indices[0];
             apps[first].table.unsimulated_inputs.extend(settings.unsimulated_inputs.iter().cloned());
             if !installation.rule.is_replicated {
@@ -339,15 +348,15 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
 
     /// Sets `replication.leader_node` for each replicated installation whose leader pod is in the input and has a
     /// leader label.
-    pub(crate) fn add_initial_leaders(&self, apps: &mut [App<'_>], inventory: &NodeInventory) {
-        for ConfiguredProduct { installation, settings } in
+    pub(crate) fn add_initial_leader_nodes(&self, apps: &mut [App<'_>], inventory: &NodeInventory) {
+        for InstallationWithSettings { installation, settings } in
             self.products.iter().filter(|it| it.installation.rule.is_replicated)
         {
             let leader =
                 installation.workload_indices.iter().find_map(|index| installation.rule.leader_pod(&apps[*index]));
             let node = leader.and_then(|pod| pod.yaml.get("spec.nodeName"));
             let table = &mut apps[installation.workload_indices[0]].table;
-            let is_open = settings.value("replication.leader") == Some("true")
+            let is_open = settings.setting_value("replication.leader") == Some("true")
                 && table.has_key("replication.leader")
                 && !table.has_key("replication.leader_node");
             if let Some((at, name)) = node
@@ -369,7 +378,7 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
         cluster: &mut ScenarioTable,
     ) {
         let value = |table: &ScenarioTable, key: &str| table.line(key).map(|row| row.value.clone()).unwrap_or_default();
-        for ConfiguredProduct { installation, settings } in &self.products {
+        for InstallationWithSettings { installation, settings } in &self.products {
             let Some(labels) = &installation.rule.eviction_webhook_pods else { continue };
             let of = (0..apps.len()).filter(|index| labels.matches_labels(&apps[*index].labels)).collect_vec();
             let (list, server) = (workload_names_as_toml(&of, apps), &mut apps[installation.workload_indices[0]]);

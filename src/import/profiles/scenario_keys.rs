@@ -1,8 +1,8 @@
 //! Computes the scenario settings of one installation of known software, such as a database cluster.
 
-use super::Profile;
+use super::ProductProfile;
 use super::expression::{ExprValue, ExprVariables, Expression};
-use super::operator_rule::{AssignedValue, KeyAssignment, OperatorRule};
+use super::operator_rule::{LiteralOrComputedValue, ReplicationAndOperatorRule, ScenarioKeyAssignment};
 use crate::config::{CatalogEntry, Diagnostics, Reader, Setting, SettingKind, SettingValues, Sources, parse};
 use crate::import::objects::Object;
 use crate::import::output::gaps::Gap;
@@ -12,46 +12,46 @@ use crate::world::spec::REPLICATION_SETTINGS_SCHEMA;
 
 /// Prefixes of the operator settings that every workload of an installation gets. The other settings go only to its
 /// main workload.
-const SHARED_OPERATOR_KEY_PREFIXES: [&str; 2] = ["operator.resource", "operator.fields."];
+const ALL_WORKLOADS_OPERATOR_KEY_PREFIXES: [&str; 2] = ["operator.resource", "operator.fields."];
 
 /// The `replication`, `operator` and `evictions` settings of one installation, such as a database cluster, and the
 /// features of it that are not simulated.
 #[derive(Debug, Default)]
-pub(super) struct ProductSettings {
+pub(super) struct InstallationSettings {
     lines: Vec<TomlLine>,
     pub(super) unsimulated_inputs: Vec<Gap>,
 }
 
-impl ProductSettings {
+impl InstallationSettings {
     /// Collects the settings in `rule` whose conditions are true in `scope`. `workload` is the installation's main
     /// workload.
-    pub(super) fn from_matching_cases(
-        profile: &Profile,
-        rule: &OperatorRule,
+    pub(super) fn from_settings_whose_conditions_hold(
+        profile: &ProductProfile,
+        rule: &ReplicationAndOperatorRule,
         scope: &ExprVariables<'_>,
         workload: &Object<'_>,
-    ) -> ProductSettings {
+    ) -> InstallationSettings {
         let (mut settings, assumed) =
-            (ProductSettings::default(), Origin::assumed(format!("profile of {}", profile.product_name)));
+            (InstallationSettings::default(), Origin::assumed(format!("profile of {}", profile.product_name)));
         let holds = |condition: &Expression| condition.evaluates_to_true(scope);
         for case in rule.conditional_settings.iter().filter(|case| case.conditions.iter().all(holds)) {
-            for KeyAssignment { key, value } in &case.assignments {
+            for ScenarioKeyAssignment { key, value } in &case.assignments {
                 let origin = if case.certain_replication_keys.contains(key) {
                     Origin::Taken(workload.yaml.location())
                 } else {
                     assumed.clone()
                 };
                 match value {
-                    AssignedValue::Literal(value) => settings.set(key, value.clone(), origin),
-                    AssignedValue::Computed(entry, setting, template) => {
+                    LiteralOrComputedValue::Literal(value) => settings.set_setting(key, value.clone(), origin),
+                    LiteralOrComputedValue::Computed(entry, setting, template) => {
                         let Some(found) = template.evaluate(scope) else { continue };
                         match setting_value_as_toml_if_valid(entry, setting, &found) {
                             Some(value) => {
-                                settings.set(key, value, found.input_location().map_or(origin, Origin::Taken))
+                                settings.set_setting(key, value, found.input_location().map_or(origin, Origin::Taken))
                             }
                             None => settings
                                 .unsimulated_inputs
-                                .push(unreadable_value_report(key, &found, profile, workload)),
+                                .push(report_invalid_computed_setting(key, &found, profile, workload)),
                         }
                     }
                 }
@@ -62,27 +62,27 @@ impl ProductSettings {
             }));
         }
         if rule.is_replicated {
-            settings.add_default_timings(&assumed);
+            settings.add_default_replication_timings(&assumed);
         }
         settings
     }
 
     /// Sets each unset replication timing, such as the failover time, to its default. Writing a default out marks it as
     /// an assumption, which is later tested with worse values.
-    fn add_default_timings(&mut self, origin: &Origin) {
-        let has_leader = self.value("replication.leader") == Some("true");
-        let switches = self.value("replication.switchover").is_some_and(|value| value != "\"never\"");
+    fn add_default_replication_timings(&mut self, origin: &Origin) {
+        let has_leader = self.setting_value("replication.leader") == Some("true");
+        let switches = self.setting_value("replication.switchover").is_some_and(|value| value != "\"never\"");
         let used = [("catch_up", true), ("failover_time", has_leader), ("switchover_time", switches)];
         for setting in REPLICATION_SETTINGS_SCHEMA.settings.iter().filter(|setting| used.contains(&(setting.key, true)))
         {
             let key = format!("replication.{}", setting.key);
-            if self.value(&key).is_none() {
-                self.set(&key, setting.default.to_owned(), origin.clone());
+            if self.setting_value(&key).is_none() {
+                self.set_setting(&key, setting.default.to_owned(), origin.clone());
             }
         }
     }
 
-    fn set(&mut self, key: &str, value: String, origin: Origin) {
+    fn set_setting(&mut self, key: &str, value: String, origin: Origin) {
         let row = TomlLine { key: key.to_owned(), value, origin };
         match self.lines.iter_mut().find(|known| known.key == key) {
             Some(known) => *known = row,
@@ -91,32 +91,33 @@ impl ProductSettings {
     }
 
     pub(super) fn set_from_input(&mut self, key: &str, value: impl ToString, location: Location) {
-        self.set(key, value.to_string(), Origin::Taken(location));
+        self.set_setting(key, value.to_string(), Origin::Taken(location));
     }
 
-    pub(super) fn remove(&mut self, key: &str) {
+    pub(super) fn remove_setting(&mut self, key: &str) {
         self.lines.retain(|row| row.key != key);
     }
 
     /// Returns the TOML value of the setting with a dotted key such as `replication.leader`.
-    pub(super) fn value(&self, key: &str) -> Option<&str> {
+    pub(super) fn setting_value(&self, key: &str) -> Option<&str> {
         self.lines.iter().find(|row| row.key == key).map(|row| row.value.as_str())
     }
 
-    fn rows_with_prefix(&self, prefix: &str) -> impl Iterator<Item = TomlLine> {
+    fn lines_with_key_prefix(&self, prefix: &str) -> impl Iterator<Item = TomlLine> {
         self.lines.iter().filter(move |row| row.key.starts_with(prefix)).cloned()
     }
 
     /// The lines to add to a workload's `[app.NAME]` table. If an installation has several workloads, only the main one
     /// gets all `replication` and `operator` keys.
     pub(super) fn workload_toml_lines(&self, is_main_workload: bool) -> impl Iterator<Item = TomlLine> {
-        let prefixes = if is_main_workload { ["replication.", "operator."] } else { SHARED_OPERATOR_KEY_PREFIXES };
-        prefixes.into_iter().flat_map(|prefix| self.rows_with_prefix(prefix))
+        let prefixes =
+            if is_main_workload { ["replication.", "operator."] } else { ALL_WORKLOADS_OPERATOR_KEY_PREFIXES };
+        prefixes.into_iter().flat_map(|prefix| self.lines_with_key_prefix(prefix))
     }
 
     /// Returns the `evictions.*` TOML lines to add to the scenario's `[[webhook]]` table.
     pub(super) fn eviction_webhook_lines(&self) -> impl Iterator<Item = TomlLine> {
-        self.rows_with_prefix("evictions.")
+        self.lines_with_key_prefix("evictions.")
     }
 }
 
@@ -141,7 +142,12 @@ fn setting_value_as_toml_if_valid(
     (!problems.has_errors()).then_some(value)
 }
 
-fn unreadable_value_report(key: &str, found: &ExprValue<'_>, profile: &Profile, workload: &Object<'_>) -> Gap {
+fn report_invalid_computed_setting(
+    key: &str,
+    found: &ExprValue<'_>,
+    profile: &ProductProfile,
+    workload: &Object<'_>,
+) -> Gap {
     let message = format!("the value that the profile `{}` reads for `{key}` is not valid", profile.name);
     let gap = Gap::for_field(key, workload, message, "correct the value, or the profile's expression");
     gap.with_location(found.input_location().unwrap_or(workload.yaml.location()))

@@ -6,7 +6,7 @@ use super::kustomize::{Kustomization, KustomizeRole};
 use crate::base::Version;
 use crate::import::facts::FactsFile;
 use crate::import::message::Message;
-use crate::import::profiles::Profiles;
+use crate::import::profiles::ProductProfiles;
 use crate::import::syntax::tree::{Document, Location, YamlRef};
 
 /// The maximum total size of the input: 1 GiB. A dump of 5,000 nodes has 300 MB.
@@ -22,7 +22,7 @@ pub struct InputFiles {
     pub(in crate::import) live_cluster: Option<LiveClusterInfo>,
     pub(in crate::import) skipped: Vec<SkippedFile>,
     pub(in crate::import) facts: FactsFile,
-    pub(in crate::import) profiles: Profiles,
+    pub(in crate::import) profiles: ProductProfiles,
     pub(super) kustomizations: Vec<Kustomization>,
     /// How the kustomizations use each input file, by file index. Known only after all files are read.
     pub(super) kustomize_roles: Vec<KustomizeRole>,

@@ -12,7 +12,7 @@ use crate::config::{Diagnostics, Sources};
 use crate::import::facts;
 use crate::import::facts::parse::parse_facts_file;
 use crate::import::message::UnusableInput;
-use crate::import::profiles::{parse_profile_source, parse_profile_text};
+use crate::import::profiles::{parse_and_validate_profile, parse_profile_text};
 use crate::import::syntax::pattern::GlobPattern;
 
 /// The sources that an import reads its objects from.
@@ -52,7 +52,7 @@ impl Input {
                 None => plain.push(path.clone()),
             }
         }
-        let mut files = InputFiles::read_without_validation(&plain, stdin, &self.exclude);
+        let mut files = InputFiles::read_without_cross_file_checks(&plain, stdin, &self.exclude);
         for directory in renderable {
             match directory.render_manifests(stop) {
                 Ok(manifests) => files.parse_file_contents(directory.rendered_output_label(), manifests, true),
@@ -98,7 +98,7 @@ impl InputFiles {
     /// # Errors
     /// Lists every unknown key and invalid value.
     pub fn with_profile(mut self, name: &str, text: &str) -> Result<InputFiles, UnusableInput> {
-        self.profiles.add(parse_profile_text(name, text)?)?;
+        self.profiles.add_user_profile(parse_profile_text(name, text)?)?;
         Ok(self)
     }
 }
@@ -124,8 +124,8 @@ fn read_facts_file(files: Result<InputFiles, UnusableInput>, path: &Path) -> Res
 fn read_profile_file(files: Result<InputFiles, UnusableInput>, path: &Path) -> Result<InputFiles, UnusableInput> {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let id = sources.read(path, &problems);
-    match (files, parse_profile_source(&sources, id, &problems)) {
-        (Ok(mut files), Ok(profile)) => files.profiles.add(profile).map(|()| files),
+    match (files, parse_and_validate_profile(&sources, id, &problems)) {
+        (Ok(mut files), Ok(profile)) => files.profiles.add_user_profile(profile).map(|()| files),
         (Err(unusable), Ok(_)) | (Ok(_), Err(unusable)) => Err(unusable),
         (Err(earlier), Err(own)) => Err(UnusableInput { messages: [earlier.messages, own.messages].concat() }),
     }

@@ -36,12 +36,12 @@ impl InputFiles {
     /// # Errors
     /// Lists every file that is unreadable or damaged.
     pub fn read(paths: &[PathBuf], stdin: &mut dyn Read) -> Result<InputFiles, UnusableInput> {
-        InputFiles::read_without_validation(paths, stdin, &[]).run_cross_file_checks()
+        InputFiles::read_without_cross_file_checks(paths, stdin, &[]).run_cross_file_checks()
     }
 
     /// Like [`InputFiles::read`], but skips paths that match `exclude` and does not validate. Call
     /// [`InputFiles::run_cross_file_checks`] after adding any other input.
-    pub(crate) fn read_without_validation(
+    pub(crate) fn read_without_cross_file_checks(
         paths: &[PathBuf],
         stdin: &mut dyn Read,
         exclude: &[GlobPattern],

@@ -4,13 +4,13 @@ use super::tree::YamlNode;
 use crate::config::escape::shell_quote;
 use crate::import::message::{Message, code};
 
-fn not_rendered_warning(place: &str, text: &str, help: impl Into<String>) -> Message {
+fn unrendered_template_warning(place: &str, text: &str, help: impl Into<String>) -> Message {
     Message::warning(code::NOT_RENDERED, place, text).with_help(help)
 }
 
 pub(crate) fn go_template_warning(place: &str) -> Message {
     let help = "pass the chart's directory with --render, or run `helm template CHART | rollproof import -`";
-    not_rendered_warning(place, "the file is an unrendered template (it contains `{{ }}`)", help)
+    unrendered_template_warning(place, "the file is an unrendered template (it contains `{{ }}`)", help)
 }
 
 /// Whether a file name is that of a Jsonnet program or of a manifest's template, such as `pdb.yaml.j2`.
@@ -24,13 +24,13 @@ pub(crate) fn has_template_file_extension(name: &str) -> bool {
 
 pub(crate) fn template_file_warning(place: &str) -> Message {
     let help = "pass the rendered manifests instead of this file, or read the live cluster with --context";
-    not_rendered_warning(place, "the file is an unrendered template of Kubernetes objects", help)
+    unrendered_template_warning(place, "the file is an unrendered template of Kubernetes objects", help)
 }
 
 /// The warning for a replica count that is a shell-style variable.
 pub(crate) fn unsubstituted_variable_warning(place: &str) -> Message {
     let help = "substitute the variables first, for example with `envsubst`";
-    not_rendered_warning(place, "`replicas` is an unsubstituted variable, so the replica count is unknown", help)
+    unrendered_template_warning(place, "`replicas` is an unsubstituted variable, so the replica count is unknown", help)
 }
 
 pub(crate) fn unrendered_helm_chart_warning(folder: &str) -> Message {
@@ -38,7 +38,7 @@ pub(crate) fn unrendered_helm_chart_warning(folder: &str) -> Message {
         "pass this directory with --render, or run `helm template {} | rollproof import -`",
         shell_quote(folder)
     );
-    not_rendered_warning(folder, "the directory is an unrendered Helm chart", help)
+    unrendered_template_warning(folder, "the directory is an unrendered Helm chart", help)
 }
 
 /// The warning for a kustomization in `folder` that does more than list files.
@@ -47,13 +47,17 @@ pub(crate) fn kustomization_warning(place: &str, folder: &str) -> Message {
         "pass its directory with --render, or run `kubectl kustomize {} | rollproof import -`",
         shell_quote(folder)
     );
-    not_rendered_warning(place, "rollproof does not apply the patches, bases or generators of this kustomization", help)
+    unrendered_template_warning(
+        place,
+        "rollproof does not apply the patches, bases or generators of this kustomization",
+        help,
+    )
 }
 
 /// The warning for a partial object that no kustomization in the input lists as a patch.
 pub(crate) fn stray_kustomize_patch_warning(place: &str) -> Message {
     let help = "build the kustomization that uses it first: `kubectl kustomize DIRECTORY | rollproof import -`";
-    not_rendered_warning(
+    unrendered_template_warning(
         place,
         "this partial object looks like a kustomize patch, which rollproof does not apply",
         help,
@@ -63,7 +67,7 @@ pub(crate) fn stray_kustomize_patch_warning(place: &str) -> Message {
 pub(crate) fn compose_file_warning(document: &YamlNode, place: &str) -> Option<Message> {
     document.child("services")?;
     let help = "convert the file to Kubernetes manifests first: `kompose convert`";
-    Some(not_rendered_warning(place, "this is a Docker Compose file, not a Kubernetes manifest", help))
+    Some(unrendered_template_warning(place, "this is a Docker Compose file, not a Kubernetes manifest", help))
 }
 
 pub(crate) fn gitops_resource_warning(document: &YamlNode, place: &str) -> Option<Message> {
@@ -89,7 +93,11 @@ pub(crate) fn gitops_resource_warning(document: &YamlNode, place: &str) -> Optio
         }
         _ => return None,
     };
-    Some(not_rendered_warning(place, &format!("rollproof cannot read the objects that this {resource} deploys"), help))
+    Some(unrendered_template_warning(
+        place,
+        &format!("rollproof cannot read the objects that this {resource} deploys"),
+        help,
+    ))
 }
 
 /// Whether a kind deploys objects from a template, chart or repository, other than those of Flux and Argo CD.

@@ -33,7 +33,7 @@ pub const MAX_DOCUMENTS: usize = 500_000;
 
 /// Keys whose large values do not affect an upgrade and are dropped: field ownership, binary and secret data, CRD
 /// schemas, and a Node's images and attached volumes.
-const SKIPPED_MANIFEST_KEYS: [&str; 6] =
+const DROPPED_MANIFEST_KEYS: [&str; 6] =
     ["managedFields", "binaryData", "stringData", "openAPIV3Schema", "images", "volumesAttached"];
 
 /// The longest scalar that is kept, in bytes. It fits a preStop script, but not an embedded dashboard.
@@ -289,7 +289,7 @@ impl<'t> YamlTreeBuilder<'t> {
         match self.open_collections.last().and_then(|open| open.key.as_ref()) {
             // Manifests never use a collection as a key, but `{{ .Values.x }}` parses as one.
             Some(MappingKeyState::ExpectingKey) => return Err(YamlParseError::UnrenderedTemplate { offset }),
-            Some(MappingKeyState::ExpectingValue(name)) if SKIPPED_MANIFEST_KEYS.contains(&&**name) => {
+            Some(MappingKeyState::ExpectingValue(name)) if DROPPED_MANIFEST_KEYS.contains(&&**name) => {
                 self.skipped_depth = 1;
                 return Ok(());
             }

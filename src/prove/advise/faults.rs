@@ -37,7 +37,7 @@ pub struct SingleFaultResults {
     pub residual_risks: Vec<StoredRisk>,
 }
 
-pub(super) struct FaultToleranceFixResult {
+pub(super) struct ResultsAfterFixingFaultHarm {
     pub(super) results: SingleFaultResults,
     /// The problems behind the remaining flaws (avoidable harm from faults).
     problems: Vec<Problem>,
@@ -49,7 +49,7 @@ impl FixSearch<'_, '_> {
     pub(super) fn fix_avoidable_fault_harm(
         &mut self,
         state: &mut TestedScenarioChanges,
-    ) -> Result<FaultToleranceFixResult, SearchFailure> {
+    ) -> Result<ResultsAfterFixingFaultHarm, SearchFailure> {
         let options = ProveOptions { statics: false, ..ProveOptions::default() };
         let mut proof = self.prove_with_one_fault(state, &options)?;
         let flaws_before = StoredRisk::from_risks(&proof.risks.flaws);
@@ -82,7 +82,7 @@ impl FixSearch<'_, '_> {
             flaws: StoredRisk::from_risks(&proof.risks.flaws),
             residual_risks: StoredRisk::from_risks(&proof.risks.residual_risks),
         };
-        Ok(FaultToleranceFixResult { results, problems })
+        Ok(ResultsAfterFixingFaultHarm { results, problems })
     }
 
     fn prove_with_one_fault(
@@ -91,7 +91,7 @@ impl FixSearch<'_, '_> {
         options: &ProveOptions,
     ) -> Result<Proof, SearchFailure> {
         self.runner.report_progress("proving with one fault", 0, 0);
-        flaws::run_nested_fault_search(&state.scenario, options, self.runner.work_for_nested_search())
+        flaws::search_faults_for_flaws_only(&state.scenario, options, self.runner.exec_options())
     }
 
     /// Injects the fault kinds that fixes must tolerate into `scenario`, and returns the problems that they cause.
@@ -100,7 +100,7 @@ impl FixSearch<'_, '_> {
             return Ok(Vec::new());
         }
         let options = flaws::quick_proof_options(self.fault_kinds.clone());
-        let proof = flaws::run_nested_fault_search(scenario, &options, self.runner.work_for_nested_search())?;
+        let proof = flaws::search_faults_for_flaws_only(scenario, &options, self.runner.exec_options())?;
         flaws::diagnose_fault_harms(scenario, &options, &proof, self.runner.stop_flag())
     }
 
@@ -110,7 +110,7 @@ impl FixSearch<'_, '_> {
         advice: &mut Advice,
         original_scenario: &Scenario,
         state: &TestedScenarioChanges,
-        fault_fixes: FaultToleranceFixResult,
+        fault_fixes: ResultsAfterFixingFaultHarm,
     ) {
         let mut left = MultiSeedResults::default();
         left.add_problems(fault_fixes.problems);

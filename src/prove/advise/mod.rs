@@ -25,7 +25,7 @@ use super::remedies::Cause;
 use super::review::{self, AssumptionReview, ProgressAndCancellation};
 use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_enumerated_run_failure};
 use crate::base::Collect;
-use crate::scenario::assumed::AssumptionTopic;
+use crate::scenario::assumed::AssumedValueKind;
 use crate::scenario::{self, ObjectName, Scenario, Severity};
 use crate::sim;
 use search::{FixSearch, TestedScenarioChanges};
@@ -62,11 +62,11 @@ const MAX_INITIAL_ADVICE_SEEDS: u64 = 4;
 /// The fewest seeds on which the advised changes are confirmed, however long a run takes.
 const MIN_FIX_CONFIRMATION_SEEDS: u64 = 8;
 /// One in this many of the seeds that confirm the advice is also run with slow pod start-ups.
-const SLOW_START_SEED_STRIDE: usize = 4;
+const SEEDS_PER_SLOW_POD_START_RUN: usize = 4;
 /// The number of seeds that run between two checks for new problems while the advice is confirmed.
-const SEEDS_PER_CONFIRM_BATCH: usize = 16;
+const SEEDS_PER_FIX_CONFIRMATION_BATCH: usize = 16;
 /// How often the search for fixes is repeated because the fixes failed on a seed that was meant to confirm them.
-const MAX_FIX_SEARCH_RESUMPTIONS: usize = 3;
+const MAX_FIX_SEARCH_RETRIES: usize = 3;
 /// The most failing seeds that are added to the search for fixes after each failed attempt to confirm the fixes.
 const MAX_SEEDS_ADDED_PER_FIX_SEARCH_RETRY: usize = 2;
 
@@ -87,7 +87,7 @@ pub fn advise(
     let effective = review.scenario_to_simulate(scenario);
     let mut search = FixSearch::new(&effective, &runner, &options.keep, ENUMERATED_SEED);
     let mut unchanged = search.simulate_original_scenario()?;
-    let cost = search.trial_runner.weighted_events_per_run();
+    let cost = search.trial_runner.run_cost_in_simulation_events();
     search.fixes_similar_workloads = cost > SHORT_RUN;
     let initial_seeds = (MAX_INITIAL_ADVICE_SEEDS * SHORT_RUN / cost).min(MAX_INITIAL_ADVICE_SEEDS).min(options.seeds);
     search.seeds = (1..=initial_seeds.max(1)).collect_vec();
@@ -109,13 +109,13 @@ pub fn advise(
     }
     // Measure the effect of each change only if runs are short and no change is for fault tolerance. The measurement
     // uses fault-free runs, in which such a change would look useless.
-    if search.trial_runner.weighted_events_per_run() <= SHORT_RUN && !had_flaws {
-        search.measure_without_each_change(&state, &mut advice.changes)?;
+    if search.trial_runner.run_cost_in_simulation_events() <= SHORT_RUN && !had_flaws {
+        search.simulate_omitting_each_advised_change(&state, &mut advice.changes)?;
     }
     advice.application_changes = search.workloads_needing_code_changes(&state)?;
     let changed = CandidateFixRunner::new(scenario, &runner).scenario_with_steps(&state.steps);
     let advised = review.scenario_to_simulate(changed.as_ref().unwrap_or(scenario));
-    let monitor = ProgressAndCancellation::new(stop, runner.work_for_nested_search().progress);
+    let monitor = ProgressAndCancellation::new(stop, runner.exec_options().progress);
     advice.caveats = catch_enumerated_run_failure(|| review.caveats(&advised, advice.verdict, monitor))?;
     advice.verdict = advice.caveats.caveat_adjusted_verdict(advice.verdict);
     advice.existing_problems = sim::pre_upgrade_problems(&effective, ENUMERATED_SEED);
@@ -156,15 +156,15 @@ impl FixSearch<'_, '_> {
             state = self.apply_fixes_until_none_left(state)?;
             state = self.drop_regressing_changes(unchanged, state)?;
             let (confirmed, new_seeds) =
-                self.confirm_on_unused_seeds(&state, all_seeds, resumptions < MAX_FIX_SEARCH_RESUMPTIONS)?;
+                self.confirm_on_unused_seeds(&state, all_seeds, resumptions < MAX_FIX_SEARCH_RETRIES)?;
             if new_seeds.is_empty() {
                 return Ok((state, confirmed));
             }
             resumptions += 1;
             // If there are few seeds, also fix the workloads that are configured like a failing one. Otherwise the
             // search would use up all seeds to find failing workloads, and leave none to confirm the fixes.
-            self.fixes_similar_workloads |= all_seeds.len() <= 2 * SEEDS_PER_CONFIRM_BATCH
-                && self.trial_runner.weighted_events_per_run() > SHORT_RUN / MAX_INITIAL_ADVICE_SEEDS;
+            self.fixes_similar_workloads |= all_seeds.len() <= 2 * SEEDS_PER_FIX_CONFIRMATION_BATCH
+                && self.trial_runner.run_cost_in_simulation_events() > SHORT_RUN / MAX_INITIAL_ADVICE_SEEDS;
             self.seeds.extend(new_seeds);
             *unchanged = self.simulate_original_scenario()?;
             state = self
@@ -193,7 +193,7 @@ impl FixSearch<'_, '_> {
             return Ok(state);
         }
         let reason = "the usual fix would violate another objective";
-        self.add_fix_steps_that_pass(unchanged.clone(), &state.steps, &is_no_worse, reason)
+        self.add_acceptable_fixes_by_bisection(unchanged.clone(), &state.steps, &is_no_worse, reason)
     }
 
     /// Tests the fixes on seeds not used to find them. If `stop_at_new_problem`, stops at and returns the first seeds
@@ -207,14 +207,14 @@ impl FixSearch<'_, '_> {
         let mut confirmed =
             ResultsByStartUp { normal_start: state.normal_start.clone(), slow_start: state.slow_start.clone() };
         let rest = all_seeds.iter().copied().filter(|seed| !self.seeds.contains(seed)).collect_vec();
-        let slow_runs = if state.slow_start_scenario.is_some() { rest.len() / SLOW_START_SEED_STRIDE } else { 0 };
+        let slow_runs = if state.slow_start_scenario.is_some() { rest.len() / SEEDS_PER_SLOW_POD_START_RUN } else { 0 };
         self.runner.report_progress("confirming on more seeds", 0, (rest.len() + slow_runs) as u64);
-        for seeds in rest.chunks(SEEDS_PER_CONFIRM_BATCH).take_while(|_| !self.is_out_of_time()) {
-            let slow_seeds = &seeds[..seeds.len() / SLOW_START_SEED_STRIDE];
+        for seeds in rest.chunks(SEEDS_PER_FIX_CONFIRMATION_BATCH).take_while(|_| !self.is_out_of_time()) {
+            let slow_seeds = &seeds[..seeds.len() / SEEDS_PER_SLOW_POD_START_RUN];
             let results = self.trial_runner.run_both_start_ups(
                 ScenarioSeeds { scenario: &state.scenario, seeds },
                 state.slow_start_scenario.as_ref().map(|scenario| ScenarioSeeds { scenario, seeds: slow_seeds }),
-                self.runner.timeout_callback(),
+                self.runner.is_out_of_time_callback(),
             )?;
             let is_new =
                 |subject: &ProblemSubject| !state.is_unfixed_blocker(subject) && !state.problems.contains_key(subject);
@@ -233,7 +233,7 @@ impl FixSearch<'_, '_> {
 
     /// Simulates the advice without each of its changes, and stores the results in each change's `without` field. To
     /// save runs, one scenario key is omitted for all workloads at once.
-    fn measure_without_each_change(
+    fn simulate_omitting_each_advised_change(
         &self,
         state: &TestedScenarioChanges,
         needed: &mut [AdvisedChange],
@@ -246,7 +246,7 @@ impl FixSearch<'_, '_> {
             steps.iter_mut().for_each(|step| step.changes.retain(|change| change.setting.key != key));
             let Some(tried) = self.evaluate_candidate(steps, &state.unfixed_drain_blockers)? else { continue };
             for step in &state.steps {
-                let results = result::fix_results_for_problem(&step.subject, &tried);
+                let results = result::seed_results_for_problem_subject(&step.subject, &tried);
                 let of_key = step.changes.iter().filter(|change| change.setting.key == key);
                 without.extend(of_key.map(|change| (change.path(), results)));
             }
@@ -261,7 +261,7 @@ impl FixSearch<'_, '_> {
     /// clients. Only their own code can prevent that.
     fn workloads_needing_code_changes(&self, state: &TestedScenarioChanges) -> Result<Vec<ObjectName>, SearchFailure> {
         let changed = self.trial_runner.scenario_with_steps(&state.steps).filter(|_| !self.is_out_of_time());
-        let topics = [AssumptionTopic::Sigterm, AssumptionTopic::KeepAlive];
+        let topics = [AssumedValueKind::Sigterm, AssumedValueKind::KeepAlive];
         let Some(worse) = changed.and_then(|changed| review::with_worse_assumptions(&changed, &topics)) else {
             return Ok(Vec::new());
         };

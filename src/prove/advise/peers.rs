@@ -15,17 +15,17 @@ use crate::sim::scene::equivalence_classes;
 use crate::world::ids::AppId;
 
 /// A problem that a workload is presumed to have because it is configured like a workload that showed the problem.
-pub(super) struct ProblemInferredFromPeer {
+pub(super) struct ProblemInferredFromSimilarWorkload {
     /// The presumed problem. It has no evidence, because no run showed it for this workload.
     pub(super) problem: Problem,
     pub(super) observed_in: AppId,
 }
 
 /// The problems of the workloads that have none among `observed`, but are configured like a workload that has one.
-pub(super) fn problems_inferred_from_peers(
+pub(super) fn infer_problems_from_similar_workloads(
     index: &ScenarioIndex<'_>,
     observed: &BTreeMap<ProblemSubject, Problem>,
-) -> Vec<ProblemInferredFromPeer> {
+) -> Vec<ProblemInferredFromSimilarWorkload> {
     let (scenario, likeness) = (index.scenario, equivalence_classes(&index.scenario.spec));
     let class = |app: AppId| (likeness[app], scenario.layout.workload_layout(app).eligibility_class);
     // Infer only temporary outages and request errors. Blocked drains and missing pods depend on scheduling and
@@ -44,7 +44,7 @@ pub(super) fn problems_inferred_from_peers(
         let (subject, &(observed_in, example)) = (ProblemSubject::Workload(app), examples.get(&class(app))?);
         let is_exposed = index.has_clients(app) && !scenario.accepts_finding(app, example.severity);
         let has_same_role = scenario.workload_role(app) == scenario.workload_role(observed_in);
-        (is_exposed && has_same_role && !observed.contains_key(&subject)).then(|| ProblemInferredFromPeer {
+        (is_exposed && has_same_role && !observed.contains_key(&subject)).then(|| ProblemInferredFromSimilarWorkload {
             problem: Problem { subject, evidence: ObservedWorkloadProblems::default(), ..example.clone() },
             observed_in,
         })
@@ -78,8 +78,8 @@ mod tests {
         let peers = |severity| {
             let problem = Problem::new(ProblemSubject::Workload(harmed), severity, vec![Cause::NoPdb]);
             let observed = [(problem.subject.clone(), problem)].into();
-            let all = problems_inferred_from_peers(&ScenarioIndex::new(&scenario), &observed);
-            let name = |peer: &ProblemInferredFromPeer| {
+            let all = infer_problems_from_similar_workloads(&ScenarioIndex::new(&scenario), &observed);
+            let name = |peer: &ProblemInferredFromSimilarWorkload| {
                 scenario.spec.apps[peer.problem.subject.workload().unwrap()].name.clone()
             };
             all.iter().map(name).collect::<Vec<_>>()

@@ -169,7 +169,7 @@ impl Advice {
 
 /// The failing seeds, lost requests and time at risk of one workload or invariant under the changes in `state`. They
 /// come from the runs with slow pod start-ups if more of those fail.
-pub(super) fn fix_results_for_problem(subject: &ProblemSubject, state: &TestedScenarioChanges) -> SeedResults {
+pub(super) fn seed_results_for_problem_subject(subject: &ProblemSubject, state: &TestedScenarioChanges) -> SeedResults {
     let of = |tried: &MultiSeedResults| {
         let evidence = tried.problems.get(subject).map(|problem| &problem.evidence);
         SeedResults {
@@ -183,7 +183,7 @@ pub(super) fn fix_results_for_problem(subject: &ProblemSubject, state: &TestedSc
     if slow.failing > at_normal_start.failing { slow } else { at_normal_start }
 }
 
-fn advised_change(change: &SettingChange) -> AdvisedChange {
+fn to_advised_change(change: &SettingChange) -> AdvisedChange {
     AdvisedChange {
         path: change.path(),
         of: change.workload().unwrap_or(&change.table).to_owned(),
@@ -224,7 +224,7 @@ impl FixSearch<'_, '_> {
                     why: "a simulation limit is reached before the upgrade ends; raise it in [limits]".to_owned(),
                 }
             });
-        let (fixes, changes) = self.fixes_and_changes(original_scenario, unchanged, state);
+        let (fixes, changes) = self.changes_by_problem_and_as_list(original_scenario, unchanged, state);
         Ok(Advice {
             schema: 1,
             scenario: ScenarioId { name: scenario.name.clone(), hash: scenario.hash.clone() },
@@ -253,7 +253,7 @@ impl FixSearch<'_, '_> {
     }
 
     /// Returns the advised changes twice: grouped by problem, and as a flat list. The worst problem is first in both.
-    fn fixes_and_changes(
+    fn changes_by_problem_and_as_list(
         &self,
         original_scenario: &Scenario,
         unchanged: &TestedScenarioChanges,
@@ -287,7 +287,7 @@ impl FixSearch<'_, '_> {
         let mut fixes = paths.into_iter().filter_map(fix).collect_vec();
         fixes.dyn_sort_by_key(|fix| (fix.only_with_slow_start, findings::finding_sort_key(&fix.finding)));
         let in_order = fixes.iter().flat_map(|fix| &fix.paths).filter_map(|path| changes.remove(path));
-        let changes = in_order.map(advised_change).collect_vec();
+        let changes = in_order.map(to_advised_change).collect_vec();
         (fixes, changes)
     }
 

@@ -7,7 +7,7 @@ use std::cell::RefCell;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::peers::{self, ProblemInferredFromPeer};
+use super::peers::{self, ProblemInferredFromSimilarWorkload};
 use super::trials::ResultsByStartUp;
 use super::trials::{
     CandidateFixRunner, MultiSeedResults, ScenarioFixStep, ScenarioSeeds, effective_changes,
@@ -25,7 +25,7 @@ const MAX_FIX_SEARCH_ROUNDS: usize = 12;
 const MAX_TRIED_VALUES_PER_KEY: usize = 3;
 /// A change is judged to help only if, without it, the time at risk of dropping requests rises by more than 50% plus
 /// this margin. An estimate of the noise between two runs that differ in unrelated settings.
-const REQUEST_RISK_TIME_NOISE_MARGIN: Span = Span::millis(100);
+const TIME_AT_RISK_NOISE_MARGIN: Span = Span::millis(100);
 
 /// A candidate set of scenario changes, with the results of simulating it.
 #[derive(Clone, Debug)]
@@ -61,7 +61,7 @@ fn is_worse_problem(one: Option<&Problem>, other: Option<&Problem>) -> bool {
             let (risk, other_risk) = (one.evidence.time_at_risk, other.evidence.time_at_risk);
             one.severity < other.severity
                 || is_upgrade_blocker_or_lasting_outage(one) && !is_upgrade_blocker_or_lasting_outage(other)
-                || one.severity == other.severity && risk > other_risk + other_risk / 2 + REQUEST_RISK_TIME_NOISE_MARGIN
+                || one.severity == other.severity && risk > other_risk + other_risk / 2 + TIME_AT_RISK_NOISE_MARGIN
         })
     })
 }
@@ -119,7 +119,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
     }
 
     pub(super) fn is_out_of_time(&self) -> bool {
-        self.runner.timeout_callback()()
+        self.runner.is_out_of_time_callback()()
     }
 
     /// Simulates the unchanged scenario. Unlike for a candidate fix, a failure to run is an error.
@@ -279,7 +279,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         }
         let Some(base) = self.evaluate_candidate(kept, &blockers)? else { return Ok(None) };
         let why = "the usual fix makes the scenario invalid, or its pods do not fit on the nodes";
-        self.add_fix_steps_that_pass(base, &added, &|_| true, why).map(Some)
+        self.add_acceptable_fixes_by_bisection(base, &added, &|_| true, why).map(Some)
     }
 
     /// The standard fixes for the workloads that are configured like one with a problem.
@@ -289,8 +289,8 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         state: &TestedScenarioChanges,
     ) -> Vec<ScenarioFixStep> {
         let mut steps = Vec::new();
-        for ProblemInferredFromPeer { problem, observed_in } in
-            peers::problems_inferred_from_peers(index, &state.problems)
+        for ProblemInferredFromSimilarWorkload { problem, observed_in } in
+            peers::infer_problems_from_similar_workloads(index, &state.problems)
         {
             let subject = problem.subject.clone();
             let step =
@@ -350,7 +350,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
     }
 
     /// Adds as many of the candidate fixes in `steps` to `state` as pass `is_acceptable`, found by bisection.
-    pub(super) fn add_fix_steps_that_pass(
+    pub(super) fn add_acceptable_fixes_by_bisection(
         &mut self,
         mut state: TestedScenarioChanges,
         steps: &[ScenarioFixStep],

@@ -98,7 +98,7 @@ pub(super) struct ScenarioSeeds<'a> {
 
 /// Events are slower in a cluster with many groups of simulated clients. So each event counts once more toward a run's
 /// cost for every this many groups. An estimate from the `clusters` benchmark.
-const CLIENT_GROUPS_PER_EVENT_WEIGHT: u64 = 16;
+const CLIENT_GROUPS_TO_DOUBLE_EVENT_COST: u64 = 16;
 
 pub(super) struct CandidateFixRunner<'p, 'w> {
     scenario: &'p Scenario,
@@ -115,8 +115,8 @@ impl<'p, 'w> CandidateFixRunner<'p, 'w> {
 
     /// The number of simulation events in the longest run so far, scaled up for clusters whose events are slower. It
     /// measures a run's cost and, unlike wall-clock time, is the same on every machine.
-    pub(super) fn weighted_events_per_run(&self) -> u64 {
-        let weight = 1 + self.scenario.spec.groups.len() as u64 / CLIENT_GROUPS_PER_EVENT_WEIGHT;
+    pub(super) fn run_cost_in_simulation_events(&self) -> u64 {
+        let weight = 1 + self.scenario.spec.groups.len() as u64 / CLIENT_GROUPS_TO_DOUBLE_EVENT_COST;
         self.max_events_per_run.get().saturating_mul(weight)
     }
 

@@ -69,8 +69,8 @@ impl HarmBeyondControlRuns {
     /// The worst value of this metric (such as outage length) in the control runs (same faults, no upgrade).
     fn worst_value_in_control_runs(&self, controls: &WorstHarm) -> Span {
         match (self.measure, self.app) {
-            (HarmMetric::TotalOutage, Some(app)) => controls.of_workload(app).longest_outage,
-            (HarmMetric::TimeAtRisk, Some(app)) => controls.of_workload(app).time_at_risk,
+            (HarmMetric::TotalOutage, Some(app)) => controls.harm_to_workload(app).longest_outage,
+            (HarmMetric::TimeAtRisk, Some(app)) => controls.harm_to_workload(app).time_at_risk,
             (HarmMetric::TimeAtRisk, None) => Span::nanos(controls.cluster_harm.exposed),
             (HarmMetric::TotalOutage, None) | (HarmMetric::Invariant, _) => Span::ZERO,
         }
@@ -100,8 +100,8 @@ impl HarmClassifier {
             control_runs: ControlRuns::new(scenario),
             objective: scenario.objective.clone(),
             explicitly_limited_invariants: explicitly_limited_invariants(scenario, faults),
-            accepted_findings: accepted_outages_and_errors(scenario),
-            at_risk_time_limits: scenario.time_at_risk_limits().clone(),
+            accepted_findings: accepted_outage_and_error_findings(scenario),
+            at_risk_time_limits: scenario.request_loss_risk_time_limits().clone(),
             fails_on_residual_risk: scenario.strict,
             is_control_plane_assumed: scenario.spec.control_plane.managed
                 && scenario.layout.control_plane.hidden_from_scheduler,
@@ -114,8 +114,8 @@ impl HarmClassifier {
             control_runs: ControlRuns::new(scenario),
             objective: self.objective.clone(),
             explicitly_limited_invariants: self.explicitly_limited_invariants.clone(),
-            accepted_findings: accepted_outages_and_errors(scenario),
-            at_risk_time_limits: scenario.time_at_risk_limits().clone(),
+            accepted_findings: accepted_outage_and_error_findings(scenario),
+            at_risk_time_limits: scenario.request_loss_risk_time_limits().clone(),
             ..*self
         }
     }
@@ -160,7 +160,7 @@ impl HarmClassifier {
         outcome.reasons.retain(|reason| refutes(&reason.law));
         let harms = violations.iter().map(|violation| &violation.example);
         if let Some(worst) =
-            harms.filter(|example| example.measure != HarmMetric::Invariant).max_by_key(|it| it.severity_key())
+            harms.filter(|example| example.measure != HarmMetric::Invariant).max_by_key(|it| it.severity_sort_key())
         {
             let exposure = outcome.reasons.iter_mut().filter(|reason| reason.law == laws::NO_EXPOSURE);
             exposure.for_each(|reason| reason.message = worst.describe_fault_harm());
@@ -286,7 +286,7 @@ impl HarmClassifier {
         let mut paired = Some(ControlRuns::control_run_with_same_seed(faults, outcome.seed));
         for excess in harms(&standard_controls.worst) {
             let on_hosts =
-                excess.app.map(|app| controls.control_runs_on_workload_nodes(app, faults)).unwrap_or_default();
+                excess.app.map(|app| controls.control_runs_faulting_workload_nodes(app, faults)).unwrap_or_default();
             for trial in paired.take().into_iter().chain(on_hosts) {
                 if self.exceeds_harm_in_control_runs(&excess, &sample.worst)
                     && let Some(measured) = controls.run_additional_control_run(trial, faults, stop)?
@@ -299,7 +299,7 @@ impl HarmClassifier {
         let overlapping = unavoidable::overlapping_failovers(&outcome.impact, injected);
         let mut replayed = sample.worst.clone();
         for excess in harms(&sample.worst).filter(|_| !overlapping.is_empty()) {
-            for (replay, trial) in FailoverReplay::for_each_time_shift(&overlapping)
+            for (replay, trial) in FailoverReplay::replays_at_each_time_offset(&overlapping)
                 .zip(control_runs_to_replay(&sample, &excess).into_iter().cycle())
             {
                 if self.exceeds_harm_in_control_runs(&excess, &replayed)
@@ -353,13 +353,13 @@ impl HarmClassifier {
             (ViolationClass::Flaw, Some(cause)) => vec![violation(cause)],
             (ViolationClass::Flaw, None) => excesses.iter().map(violation).collect_vec(),
             (ViolationClass::Unavoidable | ViolationClass::Provider, _) => {
-                excesses.iter().map(violation).max_by_key(|it| it.example.severity_key()).into_iter().collect_vec()
+                excesses.iter().map(violation).max_by_key(|it| it.example.severity_sort_key()).into_iter().collect_vec()
             }
         }
     }
 }
 
-fn accepted_outages_and_errors(scenario: &Scenario) -> BTreeSet<(AppId, Severity)> {
+fn accepted_outage_and_error_findings(scenario: &Scenario) -> BTreeSet<(AppId, Severity)> {
     scenario
         .accepted_findings()
         .filter(|(_, severity)| matches!(severity, Severity::Outage | Severity::Errors))

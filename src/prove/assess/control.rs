@@ -62,7 +62,7 @@ pub(crate) struct WorstHarm {
 }
 
 impl WorstHarm {
-    pub(crate) fn of_workload(&self, app: AppId) -> ClientDisruption {
+    pub(crate) fn harm_to_workload(&self, app: AppId) -> ClientDisruption {
         self.workload_harm.get(&app).copied().unwrap_or_default()
     }
 
@@ -71,7 +71,7 @@ impl WorstHarm {
         self.cluster_harm.lasts |= other.cluster_harm.lasts;
         self.cluster_harm.laws.extend(other.cluster_harm.laws.iter().cloned());
         for (app, harm) in &other.workload_harm {
-            self.workload_harm.entry(*app).or_default().keep_longer_times(*harm);
+            self.workload_harm.entry(*app).or_default().keep_max_time_at_risk_and_outage(*harm);
         }
     }
 }
@@ -167,7 +167,7 @@ impl ControlRuns {
 
     /// Extra control runs (same faults, no upgrade) whose node faults hit the nodes that host `app`. Empty if no fault
     /// targets a node, or if a single fault is already tried on every node.
-    pub(crate) fn control_runs_on_workload_nodes(
+    pub(crate) fn control_runs_faulting_workload_nodes(
         &self,
         app: AppId,
         faults: &[InjectedFault<'_>],
@@ -236,7 +236,9 @@ impl ControlRuns {
             .targets
             .iter()
             .find_map(|it| if let FaultTarget::Master(master) = it { Some(*master) } else { None });
-        for (at, change) in replay.map(|replay| replay.scripted_changes(&scenario.spec, failing)).unwrap_or_default() {
+        for (at, change) in
+            replay.map(|replay| replay.disturbances_replaying_failovers(&scenario.spec, failing)).unwrap_or_default()
+        {
             run.schedule_scripted_change(moved(at), change);
         }
         if run.reach(&scenario, |_| stop.load(Ordering::Relaxed))? == Some(true) {

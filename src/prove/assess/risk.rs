@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::violations::{
-    FaultKeys, RiskPlotPoint, ViolatingRun, ViolationClass, ViolationGroup, ViolationKey, Violations,
+    FaultKeys, HarmByInjectionTimePoint, ViolatingRun, ViolationClass, ViolationGroup, ViolationKey, Violations,
 };
 pub use super::violations::{HarmMetric, HarmMetric as Measure};
 use crate::base::{Collect, DynSort, Span, Time};
@@ -190,7 +190,7 @@ impl Default for FailureRate {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct RiskPlotData {
     pub(crate) target_counts_by_kind: Vec<(&'static str, u64)>,
-    pub(crate) points: Vec<RiskPlotPoint>,
+    pub(crate) points: Vec<HarmByInjectionTimePoint>,
     /// The periods of the fault-free upgrade to highlight, such as drains and leader failovers, by label.
     pub(crate) notable_periods: Vec<(&'static str, Vec<(Time, Time)>)>,
     pub(crate) end: Time,
@@ -224,20 +224,20 @@ impl StoredRisk {
 
 /// A sampling stratum: one fault kind, on either control-plane nodes or all other targets.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct FaultCategory {
+pub(crate) struct FaultKindAndNodeRole {
     pub(crate) kind: String,
     pub(crate) control_plane: bool,
 }
 
-impl FaultCategory {
-    pub(crate) fn of_violation(key: &ViolationKey) -> FaultCategory {
-        FaultCategory { kind: key.kinds.clone(), control_plane: key.control_plane }
+impl FaultKindAndNodeRole {
+    pub(crate) fn of_violation(key: &ViolationKey) -> FaultKindAndNodeRole {
+        FaultKindAndNodeRole { kind: key.kinds.clone(), control_plane: key.control_plane }
     }
 }
 
 /// The runs with randomly timed faults of one kind, on either control-plane nodes or all other targets.
 #[derive(Debug, Default)]
-pub(crate) struct FaultCategorySample {
+pub(crate) struct RunsForFaultKindAndNodeRole {
     pub(crate) targets: u64,
     pub(crate) runs: u64,
     pub(crate) violations: Violations,
@@ -248,7 +248,7 @@ pub(crate) struct FaultCategorySample {
 pub(crate) struct VulnerableWindows {
     /// The length of the period, from time zero, over which the fault injections were spread.
     pub(crate) injection_period: Span,
-    pub(crate) strata: BTreeMap<FaultCategory, FaultCategorySample>,
+    pub(crate) strata: BTreeMap<FaultKindAndNodeRole, RunsForFaultKindAndNodeRole>,
     /// For each violation that no randomly timed fault reproduced, the length of one period in which a fault on one
     /// target causes it. Found by moving the fault earlier and later.
     pub(crate) searched_durations: BTreeMap<ViolationKey, Span>,
@@ -267,11 +267,14 @@ impl Risks {
         let mut risks = Risks { map: plot_data, ..Risks::default() };
         let measured = |key: &ViolationKey| {
             let windows = windows.filter(|_| key.faults == 1)?;
-            let sampled = windows.strata.get(&FaultCategory::of_violation(key))?;
-            let hits = sampled.violations.group(key).map_or(0, |group| group.runs);
+            let sampled = windows.strata.get(&FaultKindAndNodeRole::of_violation(key))?;
+            let hits = sampled.violations.violation_group_for_key(key).map_or(0, |group| group.runs);
             let window = Window::new(hits, sampled, windows.injection_period, confidence);
             Some(
-                windows.searched_durations.get(key).map_or(window, |length| window.with_known_vulnerable_time(*length)),
+                windows
+                    .searched_durations
+                    .get(key)
+                    .map_or(window, |length| window.with_fallback_duration_if_zero(*length)),
             )
         };
         for (id, groups) in group_by_failure_mechanism(violations) {
@@ -283,22 +286,23 @@ impl Risks {
             };
             let list =
                 if groups[0].key.class == ViolationClass::Flaw { &mut risks.flaws } else { &mut risks.residual_risks };
-            let needs_sampling = enumerated.group(&groups[0].key).is_none();
+            let needs_sampling = enumerated.violation_group_for_key(&groups[0].key).is_none();
             list.push(Risk { needs_sampling, ..Risk::new(id, groups[0], groups.iter().map(trigger).collect_vec()) });
         }
         let Some(windows) = windows else { return risks };
         for (stratum, sampled) in &windows.strata {
             let total = |hits, is_flaw: bool| {
                 let belongs = |key: &ViolationKey| {
-                    FaultCategory::of_violation(key) == *stratum && (key.class == ViolationClass::Flaw) == is_flaw
+                    FaultKindAndNodeRole::of_violation(key) == *stratum
+                        && (key.class == ViolationClass::Flaw) == is_flaw
                 };
                 let runs: u64 =
                     violations.groups.iter().filter(|group| belongs(&group.key)).map(|group| group.runs).sum();
                 let searched =
                     windows.searched_durations.iter().filter(|(key, _)| belongs(key)).map(|(_, length)| *length).max();
                 let window = Window::new(hits, sampled, windows.injection_period, confidence)
-                    .with_known_vulnerable_time(searched.unwrap_or_default());
-                let FaultCategory { kind, control_plane } = stratum.clone();
+                    .with_fallback_duration_if_zero(searched.unwrap_or_default());
+                let FaultKindAndNodeRole { kind, control_plane } = stratum.clone();
                 (runs > 0).then_some(TriggeringFault { kind, control_plane, runs, window: Some(window) })
             };
             risks.flaw_windows.extend(total(sampled.violations.flawed, true));
@@ -344,7 +348,7 @@ impl Risks {
 }
 
 impl Window {
-    fn new(violating_runs: u64, sampled: &FaultCategorySample, period: Span, confidence: f64) -> Window {
+    fn new(violating_runs: u64, sampled: &RunsForFaultKindAndNodeRole, period: Span, confidence: f64) -> Window {
         let whole = period.as_secs_f64() * sampled.targets as f64;
         let share = clopper_pearson(violating_runs.min(sampled.runs), sampled.runs, confidence);
         Window {
@@ -358,7 +362,7 @@ impl Window {
 
     /// If no randomly timed fault caused the harm, the estimate is zero seconds. Replaces it with `known_duration`, for
     /// which a fault is known to be harmful.
-    fn with_known_vulnerable_time(self, known_duration: Span) -> Window {
+    fn with_fallback_duration_if_zero(self, known_duration: Span) -> Window {
         let window_s = if self.hits == 0 { known_duration.as_secs_f64() } else { self.window_s };
         let [low, high] = self.window_interval_s;
         Window { window_s, window_interval_s: [low, high.max(window_s)], ..self }
@@ -431,9 +435,9 @@ pub(in crate::prove) fn group_by_failure_mechanism(violations: &Violations) -> V
         by_id.entry(failure_mechanism_id(&group.key)).or_default().push(group);
     }
     let mut all = by_id.into_iter().collect_vec();
-    all.iter_mut().for_each(|(_, groups)| groups.dyn_sort_by_key(|group| Reverse(group.worst.severity_key())));
+    all.iter_mut().for_each(|(_, groups)| groups.dyn_sort_by_key(|group| Reverse(group.worst.severity_sort_key())));
     all.dyn_sort_by_key(|(_, groups)| {
-        (groups[0].key.class, groups[0].key.faults, Reverse(groups[0].worst.severity_key()))
+        (groups[0].key.class, groups[0].key.faults, Reverse(groups[0].worst.severity_sort_key()))
     });
     all
 }

@@ -46,7 +46,7 @@ pub(crate) struct FailoverReplay<'h> {
 impl<'h> FailoverReplay<'h> {
     /// Replays of these failovers and reconnections at several offsets from the injected fault, starting with the one
     /// that is likeliest to cause the same outage without an upgrade.
-    pub(crate) fn for_each_time_shift(
+    pub(crate) fn replays_at_each_time_offset(
         failovers: &'h [ControlPlaneFailover],
     ) -> impl Iterator<Item = FailoverReplay<'h>> {
         FAILOVER_REPLAY_OFFSETS_S.into_iter().map(move |shift_s| FailoverReplay { failovers, shift_s })
@@ -54,7 +54,7 @@ impl<'h> FailoverReplay<'h> {
 
     /// The timed cluster changes that replay the leader failovers and API reconnections. Times refer to the run with
     /// the upgrade. `failing_control_plane_node` is the control-plane node that a fault hits, if any.
-    pub(crate) fn scripted_changes(
+    pub(crate) fn disturbances_replaying_failovers(
         self,
         spec: &Spec,
         failing_control_plane_node: Option<MasterId>,
@@ -135,7 +135,7 @@ mod tests {
     use crate::world::testkit::small_spec;
 
     #[test]
-    fn a_control_run_reproduces_an_outage_only_for_a_healthy_failover_duration() {
+    fn a_replayed_failover_lasts_no_longer_than_a_healthy_failover() {
         let (spec, at) = (small_spec(), |seconds| Time::ZERO + Span::secs(seconds));
         let failover = |kind, to| ControlPlaneFailover { kind, from: at(100), to: at(to) };
         let controllers = &spec.control_plane.controllers;

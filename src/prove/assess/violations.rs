@@ -66,7 +66,7 @@ impl ViolatingRun {
         self.observed_ns.saturating_sub(self.control_ns.unwrap_or(0))
     }
 
-    pub(crate) fn severity_key(&self) -> (HarmMetric, u64) {
+    pub(crate) fn severity_sort_key(&self) -> (HarmMetric, u64) {
         (self.measure, self.harm_added_by_upgrade_ns())
     }
 
@@ -151,7 +151,7 @@ pub(crate) struct ViolationGroup {
 
 /// A point of the risk plot: the worst violation for one fault kind and one second of injection time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct RiskPlotPoint {
+pub(crate) struct HarmByInjectionTimePoint {
     pub(crate) kind: String,
     pub(crate) second: u64,
     pub(crate) is_flaw: bool,
@@ -170,7 +170,7 @@ pub struct Violations {
     /// The violations, grouped by kind of harm and by fault kinds, and sorted by [`ViolationKey`].
     pub(crate) groups: Vec<ViolationGroup>,
     /// The worst violation for each fault kind and second of injection time, in that order, for charts.
-    pub(crate) marks: Vec<RiskPlotPoint>,
+    pub(crate) marks: Vec<HarmByInjectionTimePoint>,
 }
 
 impl Violations {
@@ -182,7 +182,7 @@ impl Violations {
             if key.faults == 1 {
                 let (second, extra_ms) =
                     (example.at_ns / 1_000_000_000, example.harm_added_by_upgrade_ns().div_ceil(1_000_000));
-                self.add_plot_point(&RiskPlotPoint { kind: key.kinds.clone(), second, is_flaw, extra_ms });
+                self.add_plot_point(&HarmByInjectionTimePoint { kind: key.kinds.clone(), second, is_flaw, extra_ms });
             }
             self.merge_violations(&ViolationGroup { key, runs: 1, between_ns: [example.at_ns; 2], worst: example });
         }
@@ -196,7 +196,7 @@ impl Violations {
         other.marks.iter().for_each(|mark| self.add_plot_point(mark));
     }
 
-    pub(crate) fn group(&self, key: &ViolationKey) -> Option<&ViolationGroup> {
+    pub(crate) fn violation_group_for_key(&self, key: &ViolationKey) -> Option<&ViolationGroup> {
         self.groups.binary_search_by(|group| group.key.cmp(key)).ok().map(|index| &self.groups[index])
     }
 
@@ -208,14 +208,14 @@ impl Violations {
                 group.runs = group.runs.saturating_add(other.runs);
                 let ([first, last], [other_first, other_last]) = (group.between_ns, other.between_ns);
                 group.between_ns = [first.min(other_first), last.max(other_last)];
-                if other.worst.severity_key() > group.worst.severity_key() {
+                if other.worst.severity_sort_key() > group.worst.severity_sort_key() {
                     group.worst = other.worst.clone();
                 }
             }
         }
     }
 
-    fn add_plot_point(&mut self, other: &RiskPlotPoint) {
+    fn add_plot_point(&mut self, other: &HarmByInjectionTimePoint) {
         match self.marks.binary_search_by(|mark| (&mark.kind, mark.second).cmp(&(&other.kind, other.second))) {
             Err(index) => self.marks.insert(index, other.clone()),
             Ok(index) => {

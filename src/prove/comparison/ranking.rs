@@ -3,7 +3,7 @@
 //! Every ranking has a first row, even if only by chance. That row beats another only if, on the same seeds, it is
 //! significantly better in one criterion and no worse in any more important one.
 //!
-//! To add a criterion, add a [`ComparedMetric`], put it into `RANKING_CRITERIA`, and give it a `RunMetric`.
+//! To add a criterion, add a [`ComparedMetric`], put it into `RANKING_CRITERIA`, and give it a `PerRunMetricAccessor`.
 
 use std::cmp::Ordering;
 
@@ -51,7 +51,7 @@ const RANKING_CRITERIA: [ComparedMetric; 6] = [
     ComparedMetric::Length,
 ];
 /// If a variant ties with the top-ranked one, a significant difference in any of these metrics is still reported.
-const TIE_TRADE_OFF_METRICS: [ComparedMetric; 3] =
+const METRICS_REPORTED_FOR_TIED_VARIANTS: [ComparedMetric; 3] =
     [ComparedMetric::Exposure, ComparedMetric::Length, ComparedMetric::ExtraNodeHours];
 
 /// The difference between two variants in one metric on the same seeds: the second variant's value minus the first's.
@@ -113,7 +113,7 @@ pub(in crate::prove) struct TopVariantComparison {
     pub(in crate::prove) no_winner: Option<NoWinner>,
 }
 
-enum RunMetric {
+enum PerRunMetricAccessor {
     /// Whether the run succeeded. Compared with the McNemar test.
     Success(fn(&VariantResult, &RunMetrics) -> bool),
     /// An amount per run, such as a duration in nanoseconds; lower is better. Two variants are compared by their median
@@ -125,17 +125,19 @@ enum RunMetric {
 }
 
 impl ComparedMetric {
-    fn per_run_metric(self) -> RunMetric {
+    fn per_run_accessor(self) -> PerRunMetricAccessor {
         match self {
-            ComparedMetric::Refuted => RunMetric::Success(|_, run| run.holds),
-            ComparedMetric::Completed => RunMetric::Success(|row, run| run.is_completed() && !row.skips_upgrade),
-            ComparedMetric::Exposure => RunMetric::Amount(|run| Some(run.exposed)),
-            ComparedMetric::Length => RunMetric::Amount(|run| run.duration),
-            ComparedMetric::ExtraNodeHours => {
-                RunMetric::Amount(|run| run.ending.is_final().then(|| to_nanos(run.extra_node_hours())))
+            ComparedMetric::Refuted => PerRunMetricAccessor::Success(|_, run| run.holds),
+            ComparedMetric::Completed => {
+                PerRunMetricAccessor::Success(|row, run| run.is_completed() && !row.skips_upgrade)
             }
-            ComparedMetric::FlawChance => RunMetric::HarmProbability(|risk| risk.flaw_total),
-            ComparedMetric::ResidualChance => RunMetric::HarmProbability(|risk| risk.residual_total),
+            ComparedMetric::Exposure => PerRunMetricAccessor::Amount(|run| Some(run.exposed)),
+            ComparedMetric::Length => PerRunMetricAccessor::Amount(|run| run.duration),
+            ComparedMetric::ExtraNodeHours => {
+                PerRunMetricAccessor::Amount(|run| run.ending.is_final().then(|| to_nanos(run.extra_node_hours())))
+            }
+            ComparedMetric::FlawChance => PerRunMetricAccessor::HarmProbability(|risk| risk.flaw_total),
+            ComparedMetric::ResidualChance => PerRunMetricAccessor::HarmProbability(|risk| risk.residual_total),
         }
     }
 
@@ -148,23 +150,23 @@ impl ComparedMetric {
             ComparedMetric::Exposure => by(|row| row.exposed_s.median).then(by(|row| row.exposed_s.high)),
             ComparedMetric::Length => by(|row| row.seconds.median),
             ComparedMetric::ExtraNodeHours => by(|row| row.extra_node_hours),
-            ComparedMetric::FlawChance => by(|row| harm_chance_sort_key(row, |risk| risk.flaw_total)),
-            ComparedMetric::ResidualChance => by(|row| harm_chance_sort_key(row, |risk| risk.residual_total)),
+            ComparedMetric::FlawChance => by(|row| harm_probability_sort_key(row, |risk| risk.flaw_total)),
+            ComparedMetric::ResidualChance => by(|row| harm_probability_sort_key(row, |risk| risk.residual_total)),
         }
     }
 
     fn difference(self, first: &VariantResult, second: &VariantResult, confidence: f64) -> Difference {
         let unknown = Difference { figure: self, interval: None, chance_interval: None };
-        let amount = match self.per_run_metric() {
-            RunMetric::Success(_) => return unknown,
-            RunMetric::HarmProbability(of) => {
+        let amount = match self.per_run_accessor() {
+            PerRunMetricAccessor::Success(_) => return unknown,
+            PerRunMetricAccessor::HarmProbability(of) => {
                 let chances = first.risk.as_ref().map(of).zip(second.risk.as_ref().map(of));
                 return Difference {
-                    chance_interval: chances.map(|(one, other)| chance_difference_interval(one, other)),
+                    chance_interval: chances.map(|(one, other)| probability_difference_interval(one, other)),
                     ..unknown
                 };
             }
-            RunMetric::Amount(amount) => amount,
+            PerRunMetricAccessor::Amount(amount) => amount,
         };
         let both = first.runs.iter().zip(&second.runs);
         let differences =
@@ -176,13 +178,13 @@ impl ComparedMetric {
 
 /// The key for sorting variants by the probability of harm that `select_chance` returns. Variants without that harm
 /// come first, and variants whose risk was not measured come last.
-fn harm_chance_sort_key(row: &VariantResult, select_chance: fn(&VariantRisk) -> Option<Chance>) -> f64 {
+fn harm_probability_sort_key(row: &VariantResult, select_chance: fn(&VariantRisk) -> Option<Chance>) -> f64 {
     row.risk.as_ref().map_or(f64::INFINITY, |risk| select_chance(risk).map_or(-1.0, |it| it.chance))
 }
 
 /// The range of the difference `second - first` between two estimated probabilities. An argument of `None` counts as a
 /// probability of zero.
-fn chance_difference_interval(first: Option<Chance>, second: Option<Chance>) -> [f64; 2] {
+fn probability_difference_interval(first: Option<Chance>, second: Option<Chance>) -> [f64; 2] {
     // A confidence interval starts at zero if no randomly timed fault caused the harm. The point estimate is then a
     // known lower limit, so start the range there.
     let range = |chance: Option<Chance>| match chance.map(|it| (it.chance, it.chance_interval)) {
@@ -211,9 +213,9 @@ pub(in crate::prove) fn rank_variants(
     });
     mark_pareto_front(rows);
     let Some((first, others)) = rows.split_first() else { return TopVariantComparison::default() };
-    let p_values_of = |figure: ComparedMetric| match figure.per_run_metric() {
-        RunMetric::Success(succeeds) => pairwise_mcnemar_p_values(rows, succeeds),
-        RunMetric::Amount(_) | RunMetric::HarmProbability(_) => Vec::new(),
+    let p_values_of = |figure: ComparedMetric| match figure.per_run_accessor() {
+        PerRunMetricAccessor::Success(succeeds) => pairwise_mcnemar_p_values(rows, succeeds),
+        PerRunMetricAccessor::Amount(_) | PerRunMetricAccessor::HarmProbability(_) => Vec::new(),
     };
     let p_by_criterion = RANKING_CRITERIA.map(|figure| (figure, p_values_of(figure)));
     let is_refuted: fn(&VariantResult, &RunMetrics) -> bool = |_, run| run.refuted;
@@ -229,18 +231,20 @@ pub(in crate::prove) fn rank_variants(
         let beaten_by =
             no_worse.filter(|figure| figure.compare_rows(first, other).is_lt()).map(difference).find(is_significant);
         if index == 0 {
-            let counts_seeds = |it: &Difference| matches!(it.figure.per_run_metric(), RunMetric::Success(_));
+            let counts_seeds =
+                |it: &Difference| matches!(it.figure.per_run_accessor(), PerRunMetricAccessor::Success(_));
             ranking.lead_over_second = ranked_by.filter(counts_seeds).or(beaten_by).or(ranked_by);
         }
         if beaten_by.is_none() {
             let excludes_zero = |it: &Difference| it.interval.is_some_and(|(low, high)| low > 0.0 || high < 0.0);
-            let differs = TIE_TRADE_OFF_METRICS.into_iter().map(difference).filter(excludes_zero).collect_vec();
+            let differs =
+                METRICS_REPORTED_FOR_TIED_VARIANTS.into_iter().map(difference).filter(excludes_zero).collect_vec();
             ranking.ties.push(Tie { name: other.name.clone(), ranked_by, differs });
         }
         ranking.pairs.push(PairedComparison {
             first: first.name.clone(),
             second: other.name.clone(),
-            only: discordant_seed_counts(first, other, is_refuted),
+            only: count_seeds_where_only_one_succeeds(first, other, is_refuted),
             p,
             exposed_s: difference(ComparedMetric::Exposure).interval,
             seconds: difference(ComparedMetric::Length).interval,
@@ -272,7 +276,7 @@ fn mark_pareto_front(rows: &mut [VariantResult]) {
 }
 
 /// The number of seeds on which `is_success` is true for the first variant only, and for the second variant only.
-fn discordant_seed_counts(
+fn count_seeds_where_only_one_succeeds(
     first: &VariantResult,
     second: &VariantResult,
     is_success: fn(&VariantResult, &RunMetrics) -> bool,
@@ -286,6 +290,6 @@ fn discordant_seed_counts(
 /// McNemar p-values of all pairs of variants, Holm-corrected. Those of the top-ranked variant come first.
 fn pairwise_mcnemar_p_values(rows: &[VariantResult], is_success: fn(&VariantResult, &RunMetrics) -> bool) -> Vec<f64> {
     let pairs = (0..rows.len()).flat_map(|one| (one + 1..rows.len()).map(move |other| (one, other)));
-    let splits = pairs.map(|(one, other)| discordant_seed_counts(&rows[one], &rows[other], is_success));
+    let splits = pairs.map(|(one, other)| count_seeds_where_only_one_succeeds(&rows[one], &rows[other], is_success));
     holm::adjusted(&splits.map(|(one, other)| paired::mcnemar(one, other).two_sided()).collect_vec())
 }

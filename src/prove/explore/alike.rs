@@ -24,7 +24,7 @@ pub use crate::prove::options::{InjectionCoverage, SearchOptions, Shard};
 pub use self::{InjectionCoverage as Reach, SearchOptions as Manner, Shard as Part};
 
 /// About how many random injections run to the end, to validate skipping equivalent faults and stopping early.
-const FULL_RUN_INJECTION_SAMPLE_SIZE: u64 = 64;
+const FAULTS_TO_CROSS_CHECK_WITH_FULL_RUNS: u64 = 64;
 /// If there are at most this many fault injections, all are simulated, which takes only seconds.
 const MAX_EXHAUSTIVE_FAULT_INJECTIONS: u64 = 40_000;
 
@@ -109,7 +109,7 @@ impl EquivalenceClasses {
             .map(|one| (index_or_push(&mut kinds, one.kind.entry.name), index_or_push(&mut targets, one.target)));
         let targeted_faults = places.collect_vec();
         let mut draw = Draws::new(ENUMERATED_SEED, 1).at(0, Name::new("a check of alike faults"), 0);
-        let drawn = (0..FULL_RUN_INJECTION_SAMPLE_SIZE).map(|_| draw.below(expected_injections)).collect_set();
+        let drawn = (0..FAULTS_TO_CROSS_CHECK_WITH_FULL_RUNS).map(|_| draw.below(expected_injections)).collect_set();
         EquivalenceClasses {
             injection_coverage,
             workload_classes: equivalence_classes(spec),
@@ -160,7 +160,9 @@ impl EquivalenceClasses {
                 let runs_all = self.expected_injections <= MAX_EXHAUSTIVE_FAULT_INJECTIONS;
                 selections.push(match is_drawn {
                     true => FaultInjectionRole::CrossCheck,
-                    false if runs_all || should_simulate_nth_equivalent(*counts) => FaultInjectionRole::Representative,
+                    false if runs_all || should_simulate_nth_equivalent_fault(*counts) => {
+                        FaultInjectionRole::Representative
+                    }
                     false => FaultInjectionRole::Skipped,
                 });
             }
@@ -201,7 +203,7 @@ fn targets_any_of(target: FaultTarget, apps: &[AppId]) -> bool {
 
 /// Whether to simulate the n-th of a series of equivalent fault injections. The 1st, 4th, 16th and so on are simulated,
 /// rather than only the first, because their random timings still differ.
-fn should_simulate_nth_equivalent(member_number: u32) -> bool {
+fn should_simulate_nth_equivalent_fault(member_number: u32) -> bool {
     member_number.is_power_of_two() && member_number.trailing_zeros().is_multiple_of(2)
 }
 

@@ -8,24 +8,24 @@ use crate::fault::catalog::MOST_DAMAGING_FAULT_KINDS;
 
 /// The fault kinds to inject in one pass over the fault-free upgrade.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum FaultKindPass {
+pub(crate) enum FaultKindSubset {
     All,
     MostDamaging,
     Remaining,
 }
 
-impl FaultKindPass {
+impl FaultKindSubset {
     /// The passes over the upgrade in which faults are injected. Together they cover every fault kind once.
-    pub(crate) const fn passes_in_order(fail_fast: bool) -> &'static [FaultKindPass] {
-        if fail_fast { &[FaultKindPass::MostDamaging, FaultKindPass::Remaining] } else { &[FaultKindPass::All] }
+    pub(crate) const fn fault_kind_subsets_in_order(fail_fast: bool) -> &'static [FaultKindSubset] {
+        if fail_fast { &[FaultKindSubset::MostDamaging, FaultKindSubset::Remaining] } else { &[FaultKindSubset::All] }
     }
 
     pub(crate) fn includes(self, kind: &FaultEntry) -> bool {
         let is_worst = MOST_DAMAGING_FAULT_KINDS.iter().any(|worst| worst.entry.name == kind.entry.name);
         match self {
-            FaultKindPass::All => true,
-            FaultKindPass::MostDamaging => is_worst,
-            FaultKindPass::Remaining => !is_worst,
+            FaultKindSubset::All => true,
+            FaultKindSubset::MostDamaging => is_worst,
+            FaultKindSubset::Remaining => !is_worst,
         }
     }
 }

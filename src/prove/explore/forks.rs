@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::alike::{EquivalenceClasses, FaultInjectionRole, InjectionPoint};
-use super::fault_order::FaultKindPass;
+use super::fault_order::FaultKindSubset;
 use super::instants::{FAULT_OFFSET_FROM_CLUSTER_CHANGE, InjectionTimes};
 use crate::base::{Collect, Span, Time};
 use crate::fault::{FaultSpec, Trigger};
@@ -29,7 +29,7 @@ const MAX_RUN_FORKS_PER_BATCH: usize = 48;
 pub const MAX_EXHAUSTIVE_INJECTIONS: u64 = 400_000;
 /// With [`InjectionCoverage::Classes`], the most single faults that are considered. Beyond that, only every n-th
 /// injection time is used.
-const MAX_GROUPED_FAULT_INJECTIONS: u64 = 100_000_000;
+const MAX_FAULTS_WITH_EQUIVALENCE_CLASSES: u64 = 100_000_000;
 
 /// The inputs of a search that injects faults systematically into the run with [`ENUMERATED_SEED`].
 #[derive(Clone, Copy)]
@@ -102,7 +102,7 @@ impl<'a> SingleFaultContext<'a> {
         let record = || FaultFreeReference::record_fault_free_run(scenario, ENUMERATED_SEED, granularity, options);
         let (max_injections, fault_free_health) = match inputs.coverage {
             InjectionCoverage::Every => (MAX_EXHAUSTIVE_INJECTIONS, None),
-            InjectionCoverage::Classes => (MAX_GROUPED_FAULT_INJECTIONS, catch_enumerated_run_failure(record)?),
+            InjectionCoverage::Classes => (MAX_FAULTS_WITH_EQUIVALENCE_CLASSES, catch_enumerated_run_failure(record)?),
         };
         Ok(SingleFaultContext {
             inputs,
@@ -165,26 +165,26 @@ pub(crate) struct PausedRunFork {
 }
 
 /// A paused copy of the fault-free run, and one of the faults to inject into it.
-pub(crate) type ForkInjection<'f> = (&'f PausedRunFork, &'f FaultInjection);
+pub(crate) type PausedRunAndFaultToInject<'f> = (&'f PausedRunFork, &'f FaultInjection);
 
 impl PausedRunFork {
-    pub(crate) fn representative_injections(&self) -> impl Iterator<Item = ForkInjection<'_>> {
+    pub(crate) fn representative_injections(&self) -> impl Iterator<Item = PausedRunAndFaultToInject<'_>> {
         self.representatives.iter().map(move |placed| (self, placed))
     }
 
-    pub(crate) fn cross_check_injections(&self) -> impl Iterator<Item = ForkInjection<'_>> {
+    pub(crate) fn cross_check_injections(&self) -> impl Iterator<Item = PausedRunAndFaultToInject<'_>> {
         self.cross_check_sample.iter().map(move |placed| (self, placed))
     }
 
     /// Fault injections with equal keys produce the same run, as when one fault is due at several upgrade phases that
     /// start together.
-    pub(crate) const fn run_deduplication_key(&self, injection: &FaultInjection) -> (u64, usize) {
+    pub(crate) const fn duplicate_run_key(&self, injection: &FaultInjection) -> (u64, usize) {
         (self.first_point_index, injection.fault_index)
     }
 
     pub(crate) fn with_fault(&self, fault: &FaultSpec) -> Simulation {
         let mut run = self.paused_run.clone();
-        run.add_backdated_fault(self.scheduled_event_count, fault.clone(), self.at);
+        run.add_fault_as_if_scheduled_earlier(self.scheduled_event_count, fault.clone(), self.at);
         run
     }
 }
@@ -225,7 +225,7 @@ pub(crate) struct RunForkGenerator<'a> {
 impl<'a> RunForkGenerator<'a> {
     pub(crate) fn new(
         context: &'a SingleFaultContext<'a>,
-        fault_pass: FaultKindPass,
+        fault_pass: FaultKindSubset,
     ) -> Result<RunForkGenerator<'a>, SearchFailure> {
         let mut run = context.inputs.start_fault_free_run()?;
         let classes = context.inputs.new_equivalence_classes(context.injection_count());
@@ -310,8 +310,9 @@ impl<'a> RunForkGenerator<'a> {
         let (context, first) = (self.context, self.next_point_index);
         self.next_point_index += due_points.len() as u64;
         let taken = (first..).zip(due_points).filter(|(number, _)| number.is_multiple_of(context.stride));
-        let (triggers, moments): (Vec<_>, Vec<_>) =
-            taken.map(|(_, due_points)| due_points.trigger_and_point(at, &context.injection_points)).unzip();
+        let (triggers, moments): (Vec<_>, Vec<_>) = taken
+            .map(|(_, due_points)| due_points.fault_trigger_and_injection_point(at, &context.injection_points))
+            .unzip();
         let (mut standing, mut sample) = (Vec::new(), Vec::new());
         for (trigger, selections) in
             triggers.into_iter().zip(self.classes.select_injections(&self.fault_free_run, &moments))
@@ -347,7 +348,11 @@ impl<'a> RunForkGenerator<'a> {
 
 impl PendingInjectionPoint {
     /// The trigger with which a scenario file injects a fault at `at`, and a description of that point in the upgrade.
-    fn trigger_and_point<'m>(&'m self, at: Time, instants: &'m InjectionTimes) -> (Trigger, InjectionPoint<'m>) {
+    fn fault_trigger_and_injection_point<'m>(
+        &'m self,
+        at: Time,
+        instants: &'m InjectionTimes,
+    ) -> (Trigger, InjectionPoint<'m>) {
         match self {
             PendingInjectionPoint::LeaderOrEndpointChange(place) => (
                 Trigger::At(at),
@@ -389,7 +394,7 @@ mod tests {
     fn a_forked_run_equals_a_full_run_with_the_same_fault() {
         with_book_scenario("orchestrator-crash", InjectionCoverage::Every, |context| {
             let scenario = context.inputs.scenario;
-            let mut forks = RunForkGenerator::new(context, FaultKindPass::All).unwrap();
+            let mut forks = RunForkGenerator::new(context, FaultKindSubset::All).unwrap();
             while let Some(batch) = forks.next_batch(usize::MAX).unwrap() {
                 for (fork, placed) in batch.iter().flat_map(PausedRunFork::representative_injections) {
                     let mut own = scenario.clone();

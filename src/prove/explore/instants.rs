@@ -16,7 +16,7 @@ pub use self::{InjectionTimes as Instants, NearbyEvents as Beside};
 /// How long before and after a leader or endpoint change a fault is injected.
 pub(in crate::prove) const FAULT_OFFSET_FROM_CLUSTER_CHANGE: Span = Span::millis(1);
 /// An upgrade phase shorter than this gets faults injected only at its start.
-const MIN_PHASE_LENGTH_FOR_3_INJECTION_POINTS: Span = Span::millis(100);
+const MIN_PHASE_DURATION_FOR_MID_PHASE_FAULTS: Span = Span::millis(100);
 
 /// The leader elections and endpoint changes that occur just before or after a fault injection point.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -68,7 +68,7 @@ impl InjectionTimes {
 
 /// The offsets of the start, middle and end of a phase of this length, in whole milliseconds.
 fn start_middle_end_offsets(phase_length: Span) -> Vec<Span> {
-    if phase_length < MIN_PHASE_LENGTH_FOR_3_INJECTION_POINTS {
+    if phase_length < MIN_PHASE_DURATION_FOR_MID_PHASE_FAULTS {
         return vec![Span::ZERO];
     }
     let millis = phase_length.as_nanos() / 1_000_000;

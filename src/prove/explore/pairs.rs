@@ -25,7 +25,7 @@ pub use self::FaultPairResults as Pairs;
 /// The size of a batch of fault pairs, counted in first faults. Each is run with every possible second fault.
 const FIRST_FAULTS_PER_BATCH: usize = 16;
 /// One in this many fault pairs, sampled uniformly, is run to the end to verify that stopping early is safe.
-const FULL_RUN_ONE_IN_N_FAULT_PAIRS: u64 = 64;
+const FAULT_PAIRS_PER_FULL_LENGTH_RUN: u64 = 64;
 
 /// The result of enumerating pairs of faults.
 #[derive(Clone, Debug)]
@@ -189,5 +189,5 @@ impl FaultPairSearch<'_> {
 /// Whether this fault pair is sampled to run to the end, to verify that stopping early is safe.
 fn is_sampled_for_full_run(first_at: Time, second_index: usize, second_at: Time) -> bool {
     let pair = Name::new("a check of pairs").part(first_at.nanos()).part(second_at.nanos());
-    Draws::new(ENUMERATED_SEED, 1).at(0, pair, second_index as u64).below(FULL_RUN_ONE_IN_N_FAULT_PAIRS) == 0
+    Draws::new(ENUMERATED_SEED, 1).at(0, pair, second_index as u64).below(FAULT_PAIRS_PER_FULL_LENGTH_RUN) == 0
 }

@@ -115,7 +115,7 @@ impl SeedSampler {
         self.run_counts.failed > 0
     }
 
-    pub(in crate::prove) fn finish(self, faults: u32) -> SamplingResult {
+    pub(in crate::prove) fn into_sampling_result(self, faults: u32) -> SamplingResult {
         SamplingResult { faults, tally: self.totals.finish(), decision: self.decision }
     }
 }

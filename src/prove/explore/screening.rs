@@ -3,7 +3,7 @@
 //! The full search takes many minutes, and a sample already finds avoidable harm in most upgrade plans. A sample can
 //! only make a plan fail: if it passes, the full search runs as if there had been no sample.
 
-use super::fault_order::FaultKindPass;
+use super::fault_order::FaultKindSubset;
 use super::forks::{MAX_EXHAUSTIVE_INJECTIONS, PausedRunFork, RunForkGenerator, SingleFaultContext};
 use super::singles::{self, FAULT_INJECTIONS_PER_BATCH, SingleFaultSearch, SkippedInjections};
 use crate::base::Collect;
@@ -24,23 +24,23 @@ const MIN_EVENTS_PER_RUN_TO_SAMPLE_FAULTS: u64 = 20_000;
 
 /// About how many single faults are tried on a large cluster before its full search. They take under two CPU minutes on
 /// 30 nodes. An estimate.
-const FAULT_SCREENING_SAMPLE_RUNS: u64 = 4_000;
+const SAMPLED_FAULT_RUNS_BEFORE_FULL_SEARCH: u64 = 4_000;
 
 /// Whether the search of a large cluster first runs a sample of single faults, and stops if the plan fails on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum FaultSampleScreening {
+pub(crate) enum SampleFaultsBeforeFullSearch {
     Allowed,
     Disabled,
 }
 
 /// Whether the totals of the fault-free runs show that a full search would be slow.
-pub(in crate::prove) fn has_many_events(fault_free: &RunTotals) -> bool {
+pub(in crate::prove) fn has_enough_events_to_sample_faults(fault_free: &RunTotals) -> bool {
     fault_free.events / fault_free.runs.max(1) >= MIN_EVENTS_PER_RUN_TO_SAMPLE_FAULTS
 }
 
 /// Simulates an evenly spaced sample of all single faults, and returns the result only if a sampled run fails.
 /// Simulates nothing if the full search is so small that a sample would save little time.
-pub(in crate::prove) fn run_fault_sample_for_failure(
+pub(in crate::prove) fn find_failure_in_sampled_faults(
     context: &SingleFaultContext<'_>,
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<Option<SingleFaultSearch>, SearchFailure> {
@@ -48,7 +48,7 @@ pub(in crate::prove) fn run_fault_sample_for_failure(
         return Ok(None);
     }
     let mut sum = RunAggregator::default();
-    none_if_timed_out(run_single_fault_sample(context, FAULT_SCREENING_SAMPLE_RUNS, &mut sum, runner))?;
+    none_if_timed_out(run_single_fault_sample(context, SAMPLED_FAULT_RUNS_BEFORE_FULL_SEARCH, &mut sum, runner))?;
     let tally = sum.finish();
     Ok((tally.refuted > 0).then(|| SingleFaultSearch::new(context, tally, SkippedInjections::default(), false)))
 }
@@ -62,7 +62,7 @@ fn run_single_fault_sample(
 ) -> Result<(), SearchFailure> {
     runner.report_progress(progress::FAULT_SAMPLE_PROGRESS_LABEL, 0, 0);
     let generator =
-        |stride| RunForkGenerator::new(context, FaultKindPass::All).map(|it| it.with_sampling_stride(stride));
+        |stride| RunForkGenerator::new(context, FaultKindSubset::All).map(|it| it.with_sampling_stride(stride));
     let mut counter = generator(u64::MAX)?;
     while runner.fail_if_cancelled(counter.next_batch(usize::MAX))?.is_some() {}
     let stride = counter.representative_count.div_ceil(runs).max(1);

@@ -14,7 +14,7 @@ pub use self::ShortcutChecks as Shortcuts;
 /// The name prefix of stored batches of single-fault runs. Each of these runs stands for a group of equivalent fault
 /// injections.
 pub(in crate::prove) const EQUIVALENT_FAULTS_BATCH_PREFIX: &str = "singles/";
-pub(in crate::prove) const FULL_FAULT_RUN_BATCH_PREFIX: &str = "singles-alike/";
+pub(in crate::prove) const FULL_LENGTH_RUN_BATCH_NAME_PREFIX: &str = "singles-alike/";
 pub(in crate::prove) const EARLY_STOPPED_RUN_BATCH_PREFIX: &str = "singles-followed/";
 
 /// The result of validating two search shortcuts on sampled faults: skipping equivalent faults and stopping early.
@@ -41,7 +41,7 @@ impl ShortcutChecks {
                 batches.iter().filter(|(name, _)| name.starts_with(prefix)).flat_map(|(_, tally)| &tally.by_kind);
             kinds.filter(|(_, counts)| counts.refuted > 0).map(|(kind, _)| kind).collect_set()
         };
-        let missed_kinds = refuting(FULL_FAULT_RUN_BATCH_PREFIX)
+        let missed_kinds = refuting(FULL_LENGTH_RUN_BATCH_NAME_PREFIX)
             .difference(&refuting(EQUIVALENT_FAULTS_BATCH_PREFIX))
             .map(|kind| (*kind).clone())
             .collect_vec();
@@ -58,7 +58,7 @@ impl ShortcutChecks {
 }
 
 /// Serializes a proof's batches of runs as their [`ShortcutChecks`] summary. Only the certificate lists every batch.
-pub(in crate::prove) fn serialize_early_stop_check<S: Serializer>(
+pub(in crate::prove) fn serialize_batches_as_shortcut_checks<S: Serializer>(
     batches: &[(String, RunTotals)],
     serializer: S,
 ) -> Result<S::Ok, S::Error> {

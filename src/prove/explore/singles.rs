@@ -6,9 +6,11 @@ use std::sync::atomic::Ordering;
 
 use serde::Serialize;
 
-use super::fault_order::FaultKindPass;
-use super::forks::{ForkInjection, PausedRunFork, RunForkGenerator, SingleFaultContext};
-use super::shortcuts::{EARLY_STOPPED_RUN_BATCH_PREFIX, EQUIVALENT_FAULTS_BATCH_PREFIX, FULL_FAULT_RUN_BATCH_PREFIX};
+use super::fault_order::FaultKindSubset;
+use super::forks::{PausedRunAndFaultToInject, PausedRunFork, RunForkGenerator, SingleFaultContext};
+use super::shortcuts::{
+    EARLY_STOPPED_RUN_BATCH_PREFIX, EQUIVALENT_FAULTS_BATCH_PREFIX, FULL_LENGTH_RUN_BATCH_NAME_PREFIX,
+};
 use crate::base::Collect;
 use crate::prove::options::InjectionCoverage;
 use crate::prove::progress::SINGLE_FAULT_PROGRESS_LABEL;
@@ -96,12 +98,12 @@ fn run_single_fault_batches(
     let (mut batch_number, mut injections_done) = (0_u32, 0);
     let batch_size = |number: u32| FAULT_INJECTIONS_PER_BATCH.min(FAULT_RUNS_IN_FIRST_BATCH << number.min(16));
     let (reference, total) = (context.fault_free_health.as_ref(), context.injection_count());
-    let has_faults = |pass: &&FaultKindPass| context.inputs.targeted_faults.iter().any(|it| pass.includes(it.kind));
-    for pass in FaultKindPass::passes_in_order(fail_fast).iter().filter(has_faults) {
+    let has_faults = |pass: &&FaultKindSubset| context.inputs.targeted_faults.iter().any(|it| pass.includes(it.kind));
+    for pass in FaultKindSubset::fault_kind_subsets_in_order(fail_fast).iter().filter(has_faults) {
         let (mut forks, skipped_before) = (RunForkGenerator::new(context, *pass)?, skipped.left_out);
         runner.report_progress(SINGLE_FAULT_PROGRESS_LABEL, injections_done, total);
         while let Some(batch) = forks.next_batch(batch_size(batch_number))? {
-            let mut run = |prefix: &str, reference, injections: &[ForkInjection<'_>]| {
+            let mut run = |prefix: &str, reference, injections: &[PausedRunAndFaultToInject<'_>]| {
                 run_injection_batch(&format!("{prefix}{batch_number}"), context, reference, injections, runner)
             };
             let representatives = batch.iter().flat_map(PausedRunFork::representative_injections).collect_vec();
@@ -109,7 +111,7 @@ fn run_single_fault_batches(
             skipped.left_out = skipped_before + forks.skipped_injections;
             let sample = batch.iter().flat_map(PausedRunFork::cross_check_injections).collect_vec();
             if !sample.is_empty() {
-                let full_runs = run(FULL_FAULT_RUN_BATCH_PREFIX, None, &sample)?;
+                let full_runs = run(FULL_LENGTH_RUN_BATCH_NAME_PREFIX, None, &sample)?;
                 skipped.checked += full_runs.runs;
                 skipped.refuted += full_runs.refuted;
                 totals.add_tally(&full_runs);
@@ -134,10 +136,10 @@ pub(super) fn run_injection_batch(
     name: &str,
     context: &SingleFaultContext<'_>,
     reference: Option<&FaultFreeReference>,
-    injections: &[ForkInjection<'_>],
+    injections: &[PausedRunAndFaultToInject<'_>],
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<RunTotals, SearchFailure> {
-    let simulate = |(fork, injection): &ForkInjection<'_>| {
+    let simulate = |(fork, injection): &PausedRunAndFaultToInject<'_>| {
         if context.inputs.stop.load(Ordering::Relaxed) {
             return Err(SearchFailure::Stopped);
         }
@@ -147,7 +149,7 @@ pub(super) fn run_injection_batch(
     let batch = runner.run_batch_if_time_left(name, |runner| {
         let (mut index_by_key, mut distinct) = (BTreeMap::new(), Vec::new());
         let indices = injections.iter().map(|&(fork, injection)| {
-            *index_by_key.entry(fork.run_deduplication_key(injection)).or_insert_with(|| {
+            *index_by_key.entry(fork.duplicate_run_key(injection)).or_insert_with(|| {
                 distinct.push((fork, injection));
                 distinct.len() - 1
             })

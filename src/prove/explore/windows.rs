@@ -8,7 +8,9 @@ use super::sampled::FaultedRunSimulator;
 use crate::base::{Collect, Name, Span, Time};
 use crate::engine::Draws;
 use crate::fault::{FaultTarget, Trigger};
-use crate::prove::assess::risk::{FaultCategory, FaultCategorySample, VulnerableWindows, group_by_failure_mechanism};
+use crate::prove::assess::risk::{
+    FaultKindAndNodeRole, RunsForFaultKindAndNodeRole, VulnerableWindows, group_by_failure_mechanism,
+};
 use crate::prove::assess::violations::{ViolationGroup, Violations};
 use crate::prove::placement::TargetedFault;
 use crate::prove::progress;
@@ -23,13 +25,13 @@ const FAULT_RUNS_PER_BATCH: u64 = 256;
 const MIN_RUNS_PER_FAULT_CATEGORY: u64 = 24;
 /// The limit on violations whose vulnerable period is found by moving the fault earlier and later. That fallback is
 /// used for violations that none of the randomly timed faults reproduced.
-const MAX_FAULT_WINDOW_EDGE_SEARCHES: usize = 12;
+const MAX_VULNERABLE_PERIOD_EDGE_SEARCHES: usize = 12;
 /// To find the period in which a fault is harmful, a harmful injection is moved earlier and later by these offsets, in
 /// milliseconds.
-const FAULT_WINDOW_SEARCH_STEPS_MS: [u64; 6] = [250, 1_000, 4_000, 16_000, 64_000, 256_000];
+const VULNERABLE_PERIOD_SEARCH_OFFSETS_MS: [u64; 6] = [250, 1_000, 4_000, 16_000, 64_000, 256_000];
 /// How many bisection steps refine each edge of a period in which a fault causes a violation. Three steps locate the
 /// edge to an eighth of the last search step.
-const FAULT_WINDOW_EDGE_BISECTIONS: u32 = 3;
+const VULNERABLE_PERIOD_EDGE_BISECTIONS: u32 = 3;
 
 pub(crate) struct VulnerableWindowOptions<'a> {
     pub(crate) simulator: FaultedRunSimulator<'a>,
@@ -41,7 +43,7 @@ pub(crate) struct VulnerableWindowOptions<'a> {
     pub(crate) upgrade_end: Time,
     /// The total number of runs, which is shared equally among the fault categories that have caused a violation.
     pub(crate) total_runs: u64,
-    /// The most runs for one [`FaultCategory`] (a fault kind, on either control-plane nodes or other targets).
+    /// The most runs for one [`FaultKindAndNodeRole`] (a fault kind, on either control-plane nodes or other targets).
     pub(crate) max_runs_per_stratum: u64,
 }
 
@@ -58,25 +60,29 @@ pub(crate) fn measure_vulnerable_windows(
         ..VulnerableWindows::default()
     };
     let mut sum = RunAggregator::default();
-    none_if_timed_out(sample_and_search_fault_windows(&mut windows, &mut sum, options, runner))?;
+    none_if_timed_out(sample_and_bisect_vulnerable_periods(&mut windows, &mut sum, options, runner))?;
     Ok((windows, sum.finish()))
 }
 
-fn sample_and_search_fault_windows(
+fn sample_and_bisect_vulnerable_periods(
     windows: &mut VulnerableWindows,
     totals: &mut RunAggregator,
     options: &VulnerableWindowOptions<'_>,
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<(), SearchFailure> {
     let singles = options.known_violations.groups.iter().filter(|group| group.key.faults == 1);
-    let strata = singles.map(|group| FaultCategory::of_violation(&group.key)).collect_set();
+    let strata = singles.map(|group| FaultKindAndNodeRole::of_violation(&group.key)).collect_set();
     let runs = (options.total_runs / strata.len().max(1) as u64)
         .max(MIN_RUNS_PER_FAULT_CATEGORY)
         .min(options.max_runs_per_stratum);
     let total = runs * strata.len() as u64;
     for (done, stratum) in (0..).step_by(runs as usize).zip(strata) {
         let targets = faults_in_category(options.targeted_faults, &stratum);
-        let mut sampled = FaultCategorySample { targets: targets.len() as u64, runs, ..FaultCategorySample::default() };
+        let mut sampled = RunsForFaultKindAndNodeRole {
+            targets: targets.len() as u64,
+            runs,
+            ..RunsForFaultKindAndNodeRole::default()
+        };
         let name = format!("{}/{}", stratum.kind, if stratum.control_plane { "control-plane" } else { "other" });
         let period_ms = windows.injection_period.as_nanos() / 1_000_000;
         let one = |index: &u64| {
@@ -99,21 +105,27 @@ fn sample_and_search_fault_windows(
         windows.strata.insert(stratum, sampled);
     }
     let was_hit = |group: &&ViolationGroup| {
-        let sampled = windows.strata.get(&FaultCategory::of_violation(&group.key));
-        group.key.faults != 1 || sampled.is_some_and(|sampled| sampled.violations.group(&group.key).is_some())
+        let sampled = windows.strata.get(&FaultKindAndNodeRole::of_violation(&group.key));
+        group.key.faults != 1
+            || sampled.is_some_and(|sampled| sampled.violations.violation_group_for_key(&group.key).is_some())
     };
     let missed = group_by_failure_mechanism(options.known_violations)
         .into_iter()
         .filter(|(_, groups)| !groups.iter().any(was_hit));
-    let missed =
-        missed.filter_map(|(_, groups)| groups.first().copied()).take(MAX_FAULT_WINDOW_EDGE_SEARCHES).collect_vec();
+    let missed = missed
+        .filter_map(|(_, groups)| groups.first().copied())
+        .take(MAX_VULNERABLE_PERIOD_EDGE_SEARCHES)
+        .collect_vec();
     for (number, group) in missed.into_iter().enumerate() {
         let batch = runner
             .run_batch_if_time_left(&format!("{VULNERABLE_WINDOW_BATCH_PREFIX}search/{number}"), |_| {
                 find_harmful_fault_time_bounds(options, group)
             })?;
         totals.add_tally(&batch.tally);
-        let [first, last] = batch.violations.group(&group.key).map_or([group.worst.at_ns; 2], |found| found.between_ns);
+        let [first, last] = batch
+            .violations
+            .violation_group_for_key(&group.key)
+            .map_or([group.worst.at_ns; 2], |found| found.between_ns);
         let length = last.max(group.worst.at_ns) - first.min(group.worst.at_ns);
         // Injection times are whole milliseconds, so that is the shortest measurable vulnerable period.
         windows.searched_durations.insert(group.key.clone(), Span::nanos(length).max(Span::millis(1)));
@@ -121,7 +133,7 @@ fn sample_and_search_fault_windows(
     Ok(())
 }
 
-fn faults_in_category(targeted_faults: &[TargetedFault], stratum: &FaultCategory) -> Vec<TargetedFault> {
+fn faults_in_category(targeted_faults: &[TargetedFault], stratum: &FaultKindAndNodeRole) -> Vec<TargetedFault> {
     let belongs = |targeted_faults: &&TargetedFault| {
         targeted_faults.kind.entry.name == stratum.kind
             && matches!(targeted_faults.target, FaultTarget::Master(_)) == stratum.control_plane
@@ -137,7 +149,7 @@ fn find_harmful_fault_time_bounds(
     let (example, spec, mut sum) = (&group.worst, &options.simulator.scenario.spec, RunAggregator::default());
     let label = example.faults.iter().flatten().find(|(key, _)| key == "target").map(|(_, it)| it.trim_matches('"'));
     let is_target = |targeted: &TargetedFault| targeted.target.label(spec) == label.unwrap_or_default();
-    let Some(targeted) = faults_in_category(options.targeted_faults, &FaultCategory::of_violation(&group.key))
+    let Some(targeted) = faults_in_category(options.targeted_faults, &FaultKindAndNodeRole::of_violation(&group.key))
         .into_iter()
         .find(is_target)
     else {
@@ -153,7 +165,7 @@ fn find_harmful_fault_time_bounds(
             Ok::<bool, SearchFailure>(violates)
         };
         let (mut inside, mut outside) = (0, None);
-        for step in FAULT_WINDOW_SEARCH_STEPS_MS {
+        for step in VULNERABLE_PERIOD_SEARCH_OFFSETS_MS {
             if !violates(step)? {
                 outside = Some(step);
                 break;
@@ -161,7 +173,7 @@ fn find_harmful_fault_time_bounds(
             inside = step;
         }
         let Some(mut outside) = outside else { continue };
-        for _ in 0..FAULT_WINDOW_EDGE_BISECTIONS {
+        for _ in 0..VULNERABLE_PERIOD_EDGE_BISECTIONS {
             let middle = u64::midpoint(inside, outside);
             *(if violates(middle)? { &mut inside } else { &mut outside }) = middle;
         }

@@ -196,7 +196,7 @@ fn traffic_problem(
     let severity = severity.or(evidence.request_failure_severity())?;
     let breaks_quorum = evidence.quorum_loss.is_some() && violates(laws::APP_QUORUM);
     let accepted = index.scenario.accepts_finding(app, severity)
-        || !breaks_quorum && evidence.accepts_request_failure(index.scenario, app, severity);
+        || !breaks_quorum && evidence.scenario_accepts_failed_requests(index.scenario, app, severity);
     let counts = breaks_quorum
         || evidence.lost_requests > 0 && violates(laws::NO_LOSS)
         || evidence.time_at_risk > Span::ZERO && violates(laws::NO_EXPOSURE)
@@ -240,7 +240,7 @@ fn cause_of_symptom(
         return cause;
     }
     let lacks_pods = symptom == RequestFailureSymptom::NoHealthyTargets && evidence.downtime.is_some();
-    if let Some(cause) = index.network_cause(app, symptom).filter(|_| !lacks_pods) {
+    if let Some(cause) = index.dns_or_virtual_ip_failure_cause(app, symptom).filter(|_| !lacks_pods) {
         return cause;
     }
     let fills_grace = !spec.pre_stop.is_zero() && spec.pre_stop >= spec.grace;

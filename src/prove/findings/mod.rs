@@ -38,7 +38,7 @@ pub(super) fn add_findings(
     let mut report =
         FindingCollector { index: &index, original_scenario, findings: Vec::new(), subjects: BTreeSet::new() };
     let mut problems = diagnose_problems(&index, &finished.outcome);
-    problems.extend(accepted_drain_blockers(simulated));
+    problems.extend(user_accepted_drain_block_problems(simulated));
     let mut blockers = unaccepted_drain_blockers(&problems).collect_set();
     report.add_problems(&problems, finished, false);
     report.report_delayed_dns_queries(finished);
@@ -79,7 +79,7 @@ fn unaccepted_drain_blockers(problems: &[Problem]) -> impl Iterator<Item = AppId
 
 /// One accepted problem for each workload that the user allows to block drains. No run shows these problems, because
 /// the workloads' eviction blockers are removed when the scenario is read.
-fn accepted_drain_blockers(scenario: &Scenario) -> impl Iterator<Item = Problem> {
+fn user_accepted_drain_block_problems(scenario: &Scenario) -> impl Iterator<Item = Problem> {
     scenario.accepted_findings().filter(|(_, severity)| *severity == Severity::Blocks).map(|(app, severity)| Problem {
         accepted: true,
         ..Problem::new(ProblemSubject::Workload(app), severity, vec![Cause::ManualEviction])

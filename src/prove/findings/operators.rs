@@ -58,7 +58,10 @@ pub(super) fn operator_block_cause(index: &ScenarioIndex<'_>, outcome: &Outcome,
 
 /// Why node drains can break a replicated application's quorum, judged from its configuration without simulating.
 /// `None` if they cannot.
-pub(in crate::prove) fn quorum_weakness_cause(index: &ScenarioIndex<'_>, application: &ReplicatedApp) -> Option<Cause> {
+pub(in crate::prove) fn why_drains_can_break_quorum(
+    index: &ScenarioIndex<'_>,
+    application: &ReplicatedApp,
+) -> Option<Cause> {
     let spec = &index.scenario.spec;
     let tolerance = application.tolerated_member_failures(spec)?;
     let evictable = |app: AppId| index.pdbs(app).iter().map(|pdb| spec.evictions_allowed(pdb)).min();
@@ -85,7 +88,7 @@ pub(super) fn quorum_loss_cause(
 ) -> Option<Cause> {
     let (application, (state, _)) = (index.replicated_application(app)?, evidence.quorum_loss?);
     let has_one_copy = application.node_storage.is_some() && application.data_copy_count(&index.scenario.spec) == 1;
-    Some(match quorum_weakness_cause(index, application) {
+    Some(match why_drains_can_break_quorum(index, application) {
         _ if has_one_copy => Cause::QuorumTooSmall,
         Some(cause @ (Cause::QuorumTooSmall | Cause::QuorumUnprotected)) => cause,
         Some(_) | None if evidence.pdb_violation.is_some() => Cause::PdbBypassed,
@@ -113,13 +116,13 @@ pub(super) fn request_failure_cause(
         }
         RequestFailureSymptom::ServerError => quorum_loss_cause(index, app, evidence)
             .or(leader_change)
-            .or_else(|| quorum_weakness_cause(index, application))
+            .or_else(|| why_drains_can_break_quorum(index, application))
             .or(Some(Cause::NotEvicted)),
         RequestFailureSymptom::NoEndpoints
         | RequestFailureSymptom::NoHealthyTargets
         | RequestFailureSymptom::DeletedPodStopped
         | RequestFailureSymptom::ConnectionsClosed => leader_change.filter(|_| {
-            application.pods_service_selects() == PodsSelectedByService::Leader && evidence.downtime.is_none()
+            application.roles_selected_by_service() == PodsSelectedByService::Leader && evidence.downtime.is_none()
         }),
         RequestFailureSymptom::PodNotListening
         | RequestFailureSymptom::PodFailed

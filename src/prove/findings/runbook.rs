@@ -22,7 +22,7 @@ impl ResponsibleRunbookLine {
     pub(super) fn find(problem: &Problem, upgrade: &Upgrade) -> Option<ResponsibleRunbookLine> {
         let cause = *problem.causes.first()?;
         let lacks_room = matches!(cause, Cause::PdbAwaitsPending | Cause::Unschedulable);
-        if let Some((line, node)) = upgrade.drain_without_uncordon().filter(|_| lacks_room) {
+        if let Some((line, node)) = upgrade.first_drain_without_uncordon().filter(|_| lacks_room) {
             let fix = format!("run `kubectl uncordon {node}` before the next drain, or add a node");
             return Some(ResponsibleRunbookLine { line, is_cause: true, fix: Some(fix) });
         }

@@ -68,7 +68,7 @@ pub(crate) fn describe_problem(
         lost: evidence.lost_requests,
         at_s: began.map(|began| began.at.secs_f64()).or(reason.map(|reason| reason.at_s)),
         chain: match (trace.zip(began), reason) {
-            (Some((trace, began)), _) => event_chain(trace, began, problem),
+            (Some((trace, began)), _) => describe_events_leading_to_problem(trace, began, problem),
             (None, reason) => reason.map(|reason| reason.cause.clone()).unwrap_or_default(),
         },
         after_unblocking: false,
@@ -115,7 +115,11 @@ pub(super) fn problem_start_event(problem: &Problem) -> Option<ObservedEvent> {
     }
 }
 
-fn event_chain(trace: &Trace, first_trace_event: ObservedEvent, problem: &Problem) -> Vec<String> {
+fn describe_events_leading_to_problem(
+    trace: &Trace,
+    first_trace_event: ObservedEvent,
+    problem: &Problem,
+) -> Vec<String> {
     let recovery = downtime_of_outage(problem).into_iter().flat_map(|down| &down.recovery_stages);
     let mut lines = tell::causal_chain_to(trace, &first_trace_event);
     lines.extend(recovery.map(|(_, step)| tell::describe_record(step, &trace.names)));
@@ -188,7 +192,7 @@ fn problem_details(index: &ScenarioIndex<'_>, app: AppId, problem: &Problem) -> 
 
 /// What the pod that ended an outage was waiting for during most of that outage.
 fn describe_longest_startup_wait(index: &ScenarioIndex<'_>, app: AppId, downtime: &WorkloadDowntime) -> Option<String> {
-    let (stage, span) = downtime.slowest_startup_stage().filter(|_| !downtime.pod_was_only_unready())?;
+    let (stage, span) = downtime.slowest_startup_stage().filter(|_| !downtime.was_readiness_failure_only())?;
     let (spec, time) = (index.app(app), format_duration(span.as_secs_f64()));
     let attaches = spec.volume.is_some_and(|volume| !volume.on_node);
     let what = match stage {

@@ -96,7 +96,7 @@ pub(in crate::prove) fn build_counterexample(
     minimize: bool,
     runner: &BatchRunner<'_, '_>,
 ) -> Result<Counterexample, SearchFailure> {
-    let (stop, is_out_of_time) = (runner.stop_flag(), runner.timeout_callback());
+    let (stop, is_out_of_time) = (runner.stop_flag(), runner.is_out_of_time_callback());
     if let (Some(classifier), Some(cost)) = (classifier, &failing_run.ordinary) {
         let at_risk = (failing_run.law == laws::NO_EXPOSURE).then_some(Span::nanos(failing_run.exposed_ns));
         adjusted.objective = classifier.counterexample_objective(cost, at_risk);
@@ -231,7 +231,7 @@ fn assemble_counterexample(
         message: reason.message.clone(),
         runbook: finished.outcome.upgrade.runbook_line_of_violation(reason),
         chain,
-        transcript: event_lines_around(finished, reason.at_s),
+        transcript: trace_lines_around_time(finished, reason.at_s),
         shrunk: minimizer.applied_steps.clone(),
         tries: minimizer.run_count,
         digest: finished.outcome.digest.clone(),
@@ -252,7 +252,7 @@ fn scenario_file_text(description: &str, minimizer: &Minimizer<'_>) -> String {
 }
 
 /// The trace events around `time_secs`, without the frequent ones such as kube-proxy syncs and probe results.
-fn event_lines_around(finished: &FinishedRun, time_secs: f64) -> Vec<String> {
+fn trace_lines_around_time(finished: &FinishedRun, time_secs: f64) -> Vec<String> {
     let Some(trace) = &finished.trace else { return Vec::new() };
     let is_frequent = |fact: &Fact| {
         matches!(

@@ -23,11 +23,11 @@ use crate::sim::{self, RunOptions};
 /// The most runs that are replayed to diagnose flaws (avoidable harm from faults).
 const MAX_RUNS_TO_DIAGNOSE_FAULTS: usize = 32;
 /// The most flaws (avoidable harm from faults) for which a proof tests fixes. `advise --faults 1` covers all flaws.
-const MAX_FAULT_HARMS_TO_FIX: usize = 4;
+const MAX_FLAWS_TO_TEST_FIXES_FOR: usize = 4;
 /// The most candidate fixes tested in one fault search. Each test takes about as long as injecting one fault kind.
 const MAX_CANDIDATE_FIXES: usize = 6;
 /// How many suggested changes are stacked, one after another, to fix one flaw (avoidable harm from a fault).
-const MAX_CHANGE_SETS_PER_FIX: usize = 3;
+const MAX_STACKED_REMEDIES_PER_FIX: usize = 3;
 /// The number of random seeds that a quick fault search samples besides its systematic fault injections.
 const QUICK_PROOF_SEEDS: u64 = 8;
 
@@ -52,14 +52,14 @@ pub(crate) fn diagnose_each_fault_harm(
             };
             replayed.insert(run, problems);
         }
-        all.push(replayed.get(&run).and_then(|problems| problem_behind_fault_harm(flaw, problems, &index)));
+        all.push(replayed.get(&run).and_then(|problems| problem_explaining_flaw(flaw, problems, &index)));
     }
     Ok(all)
 }
 
 /// Selects, from the `problems` of a replayed run, the one that explains `flaw` (avoidable harm from a fault). Its
 /// causes are narrowed to weaknesses of the upgrade plan, without the fault's direct effects.
-fn problem_behind_fault_harm(flaw: &Risk, problems: &[Problem], index: &ScenarioIndex<'_>) -> Option<Problem> {
+fn problem_explaining_flaw(flaw: &Risk, problems: &[Problem], index: &ScenarioIndex<'_>) -> Option<Problem> {
     let example = &flaw.example;
     let is_named = |problem: &&Problem| match (&problem.subject, &example.workload) {
         (ProblemSubject::Workload(app), Some(name)) => index.app(*app).name == *name,
@@ -79,7 +79,7 @@ fn problem_behind_fault_harm(flaw: &Risk, problems: &[Problem], index: &Scenario
     // only have become NotReady because their kubelets lost the API server.
     let avoids_control_plane = |app| !index.scenario.layout.node_group_allows_workload(&index.scenario.spec, app, None);
     let kubelets_lost_api = flaw.control_plane
-        && problem.evidence.downtime.as_ref().is_some_and(WorkloadDowntime::pod_was_only_unready)
+        && problem.evidence.downtime.as_ref().is_some_and(WorkloadDowntime::was_readiness_failure_only)
         && problem.subject.workload().is_some_and(avoids_control_plane);
     let main = match example.measure {
         HarmMetric::Invariant if example.invariant == laws::ETCD_QUORUM => Some(Cause::NoSpareEtcdMember),
@@ -124,7 +124,7 @@ pub(crate) fn add_causes_and_fixes(
         let Some(cause) = problem.causes.first().map(|cause| cause.description()) else { continue };
         (flaw.cause, flaw.explanation) = (Some(cause.name), cause.explanation.to_owned());
         flaw.runbook = problem.runbook.as_ref().map(|blame| blame.line.clone());
-        let fix = match tester.as_mut().filter(|_| rank < MAX_FAULT_HARMS_TO_FIX && flaw.faults == 1) {
+        let fix = match tester.as_mut().filter(|_| rank < MAX_FLAWS_TO_TEST_FIXES_FOR && flaw.faults == 1) {
             Some(tester) => tester.find_fix(flaw, problem)?,
             None => None,
         };
@@ -165,7 +165,7 @@ impl FixTester<'_, '_> {
         // were already found to keep the quorum.
         let base = self.quorum_fix.clone().filter(|_| flaw.control_plane);
         let (mut changes, mut changed) = base.unwrap_or_else(|| (Vec::new(), self.scenario.clone()));
-        for _ in 0..MAX_CHANGE_SETS_PER_FIX {
+        for _ in 0..MAX_STACKED_REMEDIES_PER_FIX {
             let remedy = ScenarioIndex::new(&changed).remedy_for_causes(problem.subject.workload(), &problem.causes);
             let mut candidates = std::iter::once(remedy.best_practices).chain(remedy.alternatives);
             let Some(step) = candidates.find(|changes| !changes.is_empty()) else { break };
@@ -192,7 +192,7 @@ impl FixTester<'_, '_> {
                     true => ProveOptions { kinds: vec![kind], ..self.proof_options.for_nested_search() },
                     false => ProveOptions { laws: self.proof_options.laws.clone(), ..quick_proof_options(vec![kind]) },
                 };
-                let found = match run_nested_fault_search(&changed, &options, self.execution_options) {
+                let found = match search_faults_for_flaws_only(&changed, &options, self.execution_options) {
                     Err(SearchFailure::Broken { never_healthy: true, .. }) => None,
                     proof => Some(proof?).filter(tested_all_single_faults).map(|proof| proof.risks.flaws),
                 };
@@ -235,7 +235,7 @@ fn tested_all_single_faults(proof: &Proof) -> bool {
 
 /// Searches seeds and faults only to find avoidable harm, as part of a larger search. Reports no progress, stores no
 /// results, builds no counterexample and does not measure when faults do harm.
-pub(crate) fn run_nested_fault_search(
+pub(crate) fn search_faults_for_flaws_only(
     scenario: &Scenario,
     options: &ProveOptions,
     outer: &ExecOptions<'_>,

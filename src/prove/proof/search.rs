@@ -7,7 +7,7 @@ use super::stages::{FaultAnalysisDepth, SearchMode, search_for_violation};
 use super::summary::verdicts_by_fault_count;
 use crate::prove::ask::ProveOptions;
 use crate::prove::assess::objective::with_objective_for;
-use crate::prove::explore::screening::FaultSampleScreening;
+use crate::prove::explore::screening::SampleFaultsBeforeFullSearch;
 use crate::prove::findings;
 use crate::prove::options::SearchOptions;
 use crate::prove::proof::flaws;
@@ -60,16 +60,16 @@ pub fn prove_within(
     search_options: SearchOptions,
     exec: &mut ExecOptions<'_>,
 ) -> Result<Proof, SearchFailure> {
-    prove_with_screening(scenario, options, search_options, FaultSampleScreening::Disabled, exec)
+    prove_with_optional_fault_sample(scenario, options, search_options, SampleFaultsBeforeFullSearch::Disabled, exec)
 }
 
 /// Searches seeds and faults like [`prove_within`]. If `screening` allows it, a large cluster is first tested with a
 /// sample of single faults, and the search ends if one of them makes the upgrade fail.
-pub(crate) fn prove_with_screening(
+pub(crate) fn prove_with_optional_fault_sample(
     scenario: &Scenario,
     options: &ProveOptions,
     search_options: SearchOptions,
-    screening: FaultSampleScreening,
+    screening: SampleFaultsBeforeFullSearch,
     exec: &mut ExecOptions<'_>,
 ) -> Result<Proof, SearchFailure> {
     let mode = SearchMode { options: search_options, screening, depth: FaultAnalysisDepth::Fixes };
@@ -94,7 +94,7 @@ pub(in crate::prove) fn prove_in_mode(
 ) -> Result<Proof, SearchFailure> {
     let (stop, over) = (exec.stop, exec.over);
     let without_faults = |scenario: &Scenario| with_objective_for(scenario, options, 0, &[]);
-    let review = review_assumptions_even_if_out_of_time(stop, over, |stop| {
+    let review = run_to_completion_even_if_out_of_time(stop, over, |stop| {
         AssumptionReview::new(&without_faults(scenario), ENUMERATED_SEED, stop)
     })?;
     let effective = review.scenario_to_simulate(scenario);
@@ -104,7 +104,7 @@ pub(in crate::prove) fn prove_in_mode(
         return Ok(proof);
     }
     let simulated = proof.verdict;
-    proof.caveats = review_assumptions_even_if_out_of_time(stop, over, |stop| {
+    proof.caveats = run_to_completion_even_if_out_of_time(stop, over, |stop| {
         review.caveats(&without_faults(&effective), simulated, ProgressAndCancellation::new(stop, exec.progress))
     })?;
     proof.existing_problems = sim::pre_upgrade_problems(&effective, ENUMERATED_SEED);
@@ -114,7 +114,7 @@ pub(in crate::prove) fn prove_in_mode(
     }
     proof.levels = verdicts_by_fault_count(&proof);
     if let Some(witness) = proof.stages.first().and_then(|stage| stage.tally.first.as_ref()) {
-        proof.findings = review_assumptions_even_if_out_of_time(stop, over, |stop| {
+        proof.findings = run_to_completion_even_if_out_of_time(stop, over, |stop| {
             let (held, run_options) = (without_faults(&effective), RunOptions { stop, ..RunOptions::default() });
             let mut finished = sim::run(&held, witness.seed, run_options)?;
             findings::add_findings(&mut finished, &held, scenario, run_options)?;
@@ -123,7 +123,7 @@ pub(in crate::prove) fn prove_in_mode(
     }
     proof.risks.add_workload_locations(scenario);
     let found = &mut proof.risks.flaws;
-    let problems = review_assumptions_even_if_out_of_time(stop, over, |stop| {
+    let problems = run_to_completion_even_if_out_of_time(stop, over, |stop| {
         flaws::diagnose_each_fault_harm(&effective, options, found, stop)
     })?;
     let is_cut_short = mode.options.fail_fast || proof.stopped_after_screening || proof.over_after.is_some();
@@ -139,7 +139,7 @@ pub(in crate::prove) fn prove_in_mode(
 
 /// Calls `run` with the cancellation flag. If the time budget cancels it, calls `run` again without the flag. These few
 /// final runs must always finish, so that `rollproof verify` reaches the same verdict.
-fn review_assumptions_even_if_out_of_time<T>(
+fn run_to_completion_even_if_out_of_time<T>(
     stop: &AtomicBool,
     is_out_of_time: &dyn Fn() -> bool,
     run: impl Fn(Option<&AtomicBool>) -> Result<T, RunError>,

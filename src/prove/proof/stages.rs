@@ -15,16 +15,16 @@ use crate::prove::assess::weighing::{self, FailureProbability};
 use crate::prove::checks::{self, StaticFinding};
 use crate::prove::explore::forks::{FaultEnumeration, SingleFaultContext};
 use crate::prove::explore::sampled::{FaultedRunSimulator, SamplingOptions, SeedSampler};
-use crate::prove::explore::screening::{self, FAULT_SAMPLE_BATCH_PREFIX, FaultSampleScreening};
+use crate::prove::explore::screening::{self, FAULT_SAMPLE_BATCH_PREFIX, SampleFaultsBeforeFullSearch};
 use crate::prove::explore::shortcuts::{
-    EARLY_STOPPED_RUN_BATCH_PREFIX, EQUIVALENT_FAULTS_BATCH_PREFIX, FULL_FAULT_RUN_BATCH_PREFIX,
+    EARLY_STOPPED_RUN_BATCH_PREFIX, EQUIVALENT_FAULTS_BATCH_PREFIX, FULL_LENGTH_RUN_BATCH_NAME_PREFIX,
 };
 use crate::prove::explore::{pairs, singles, windows};
 use crate::prove::minimize::counterexample::{self, Counterexample};
 use crate::prove::options::SearchOptions;
 use crate::prove::placement::TargetedFault;
 use crate::prove::report::{
-    ControlRunComparison, PassCriteria, Proof, ProofStage, Scope, count_phrase, sampler_fingerprint,
+    ControlRunComparison, PassCriteria, Proof, ProofStage, Scope, format_count_with_noun, sampler_fingerprint,
 };
 use crate::prove::runs::batch::{BatchRunner, ExecOptions, SearchFailure, none_if_timed_out};
 use crate::scenario::Scenario;
@@ -39,7 +39,7 @@ const INITIAL_FAULT_FREE_SEEDS: u64 = 32;
 
 /// The runs that measure when the upgrade is vulnerable may use one in this many of the simulation events that the rest
 /// of the search used.
-const VULNERABLE_WINDOW_BUDGET_DIVISOR: u64 = 12;
+const VULNERABLE_PERIOD_EVENT_BUDGET_DIVISOR: u64 = 12;
 
 /// How far a search over seeds and faults analyzes the failures that it finds. Each level includes the previous ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -58,14 +58,14 @@ pub(in crate::prove) enum FaultAnalysisDepth {
 #[derive(Clone, Copy)]
 pub(in crate::prove) struct SearchMode {
     pub(in crate::prove) options: SearchOptions,
-    pub(in crate::prove) screening: FaultSampleScreening,
+    pub(in crate::prove) screening: SampleFaultsBeforeFullSearch,
     pub(in crate::prove) depth: FaultAnalysisDepth,
 }
 
 impl SearchMode {
     /// The default coverage, without an initial sample of faults.
     pub(in crate::prove) fn to_depth(depth: FaultAnalysisDepth) -> SearchMode {
-        SearchMode { options: SearchOptions::default(), screening: FaultSampleScreening::Disabled, depth }
+        SearchMode { options: SearchOptions::default(), screening: SampleFaultsBeforeFullSearch::Disabled, depth }
     }
 }
 
@@ -111,7 +111,7 @@ pub(in crate::prove) fn search_for_violation(
         FaultCountSetup { classifier: HarmClassifier::new(&scenario, faults), scenario }
     };
     let setups = (1..=options.faults).map(setup).collect_vec();
-    let targeted_faults = TargetedFault::excluding_client_nodes(&options.kinds, &scenario.spec);
+    let targeted_faults = TargetedFault::all_except_on_load_generator_nodes(&options.kinds, &scenario.spec);
     let (stop, is_out_of_time) = (exec.stop, exec.over);
     let mut search = ProofSearch {
         scenario,
@@ -155,20 +155,21 @@ impl<'a> ProofSearch<'a, '_> {
             if !fault_free.has_failing_seed() && !self.runner.poll_is_out_of_time() {
                 self.inject_single_faults()?;
             }
-        } else if self.mode.screening == FaultSampleScreening::Allowed
+        } else if self.mode.screening == SampleFaultsBeforeFullSearch::Allowed
             && self.mode.options == SearchOptions::default()
             && !has_fault_rate
         {
             self.sample_seeds(&mut fault_free, 0, INITIAL_FAULT_FREE_SEEDS)?;
             let is_open = !fault_free.has_failing_seed() && !self.runner.has_timed_out();
-            if self.options.faults > 0 && is_open && screening::has_many_events(fault_free.totals()) {
-                self.screen_single_faults()?;
+            if self.options.faults > 0 && is_open && screening::has_enough_events_to_sample_faults(fault_free.totals())
+            {
+                self.try_sample_of_single_faults()?;
             }
         }
         if !self.is_refuted() {
             self.sample_seeds(&mut fault_free, 0, u64::MAX)?;
         }
-        self.stages.insert(0, ProofStage::sampled(fault_free.finish(0), 0, self.options.confidence));
+        self.stages.insert(0, ProofStage::sampled(fault_free.into_sampling_result(0), 0, self.options.confidence));
         if self.is_refuted() && !has_fault_rate || self.options.faults == 0 || self.runner.poll_is_out_of_time() {
             return Ok(());
         }
@@ -188,7 +189,11 @@ impl<'a> ProofSearch<'a, '_> {
             let mut sampling = SeedSampler::default();
             self.sample_seeds(&mut sampling, faults, u64::MAX)?;
             let aimed = self.targeted_faults.len() as u64;
-            self.stages.push(ProofStage::sampled(sampling.finish(faults), aimed, self.options.confidence));
+            self.stages.push(ProofStage::sampled(
+                sampling.into_sampling_result(faults),
+                aimed,
+                self.options.confidence,
+            ));
         }
         Ok(())
     }
@@ -212,10 +217,10 @@ impl<'a> ProofSearch<'a, '_> {
     }
 
     /// Injects a sample of the single faults, and keeps the result only if it makes the upgrade plan fail.
-    fn screen_single_faults(&mut self) -> Result<(), SearchFailure> {
+    fn try_sample_of_single_faults(&mut self) -> Result<(), SearchFailure> {
         self.was_screened = true;
         let Some(context) = self.find_injection_points()? else { return Ok(()) };
-        if let Some(found) = screening::run_fault_sample_for_failure(&context, &mut self.runner)? {
+        if let Some(found) = screening::find_failure_in_sampled_faults(&context, &mut self.runner)? {
             self.upgrade_period = Some(context.injection_points.during);
             self.notable_periods = context.notable_periods.clone();
             self.stopped_after_screening = true;
@@ -254,10 +259,10 @@ impl<'a> ProofSearch<'a, '_> {
     }
 
     fn targets_of(&self, kind: &'static FaultEntry) -> Vec<TargetedFault> {
-        TargetedFault::excluding_client_nodes(&[kind], &self.scenario.spec)
+        TargetedFault::all_except_on_load_generator_nodes(&[kind], &self.scenario.spec)
     }
 
-    fn targets_by_kind(&self) -> Vec<Vec<TargetedFault>> {
+    fn fault_targets_by_kind(&self) -> Vec<Vec<TargetedFault>> {
         self.options.kinds.iter().map(|kind| self.targets_of(kind)).filter(|targets| !targets.is_empty()).collect_vec()
     }
 
@@ -277,7 +282,7 @@ impl<'a> ProofSearch<'a, '_> {
             },
             fault_count,
             test: RateTest { bound: self.options.bound, risk: 1.0 - self.options.confidence },
-            targets_by_kind: &self.targets_by_kind(),
+            targets_by_kind: &self.fault_targets_by_kind(),
             injection_period: self.upgrade_period.unwrap_or_default(),
             seed_count_range: least.min(self.options.seeds)..=self.options.seeds,
         };
@@ -300,14 +305,14 @@ impl<'a> ProofSearch<'a, '_> {
             targeted_faults: self.targeted_faults,
             known_violations: &self.violations_so_far(),
             upgrade_end: end,
-            total_runs: events / VULNERABLE_WINDOW_BUDGET_DIVISOR / per_run.max(1),
+            total_runs: events / VULNERABLE_PERIOD_EVENT_BUDGET_DIVISOR / per_run.max(1),
             max_runs_per_stratum: self.options.seeds,
         };
         let (windows, tally) = windows::measure_vulnerable_windows(&stage_options, &mut self.runner)?;
         if tally.refuted > 0 && self.stages.iter().all(|stage| stage.faults != 1 || stage.tally.refuted == 0) {
             let position = self.stages.partition_point(|stage| stage.faults <= 1);
             let aimed = self.targeted_faults.len() as u64;
-            self.stages.insert(position, ProofStage::from_vulnerable_window_runs(tally, aimed));
+            self.stages.insert(position, ProofStage::from_randomly_timed_fault_runs(tally, aimed));
         }
         self.windows = Some(windows);
         Ok(())
@@ -341,14 +346,18 @@ impl<'a> ProofSearch<'a, '_> {
         let enumerated = self.runner.violations_of_batches(|batch| match self.stopped_after_screening {
             true => batch.starts_with(FAULT_SAMPLE_BATCH_PREFIX),
             false => {
-                batch.starts_with(EQUIVALENT_FAULTS_BATCH_PREFIX) || batch.starts_with(FULL_FAULT_RUN_BATCH_PREFIX)
+                batch.starts_with(EQUIVALENT_FAULTS_BATCH_PREFIX)
+                    || batch.starts_with(FULL_LENGTH_RUN_BATCH_NAME_PREFIX)
             }
         });
         let plotted = enumerated.marks.iter().map(|mark| &mark.kind).collect_set();
         let sampled = found.marks.iter().filter(|mark| !plotted.contains(&mark.kind));
         let marks = enumerated.marks.iter().chain(sampled).cloned().collect_vec();
-        let kinds =
-            self.targets_by_kind().iter().map(|aimed| (aimed[0].kind.entry.name, aimed.len() as u64)).collect_vec();
+        let kinds = self
+            .fault_targets_by_kind()
+            .iter()
+            .map(|aimed| (aimed[0].kind.entry.name, aimed.len() as u64))
+            .collect_vec();
         let map = RiskPlotData {
             target_counts_by_kind: kinds,
             points: marks,
@@ -432,7 +441,7 @@ impl<'a> ProofSearch<'a, '_> {
             counterexample,
             weighed,
             digest: digest.finalize().to_hex()[..32].to_owned(),
-            over_after: self.runner.time_checks_before_timeout(),
+            over_after: self.runner.deadline_poll_count_at_timeout(),
             violations: violations.filter(|(_, found)| !found.groups.is_empty()).collect_map(),
             batches: self.runner.batches.into_iter().map(|(name, batch)| (name, batch.tally)).collect_vec(),
         }
@@ -443,7 +452,7 @@ impl<'a> ProofSearch<'a, '_> {
         let mut missing =
             self.no_injection_reason.iter().map(|why| format!("no fault was injected: {why}")).collect_vec();
         for stage in self.stages.iter().filter(|stage| !stage.complete || stage.tally.undecided > 0) {
-            let faults = count_phrase(stage.faults, "fault");
+            let faults = format_count_with_noun(stage.faults, "fault");
             let all = stage.tally.runs >= self.options.seeds;
             missing.push(match (stage.tally.undecided, stage.decision, stage.rate) {
                 (0, None, Some(rate)) if all => format!(

@@ -8,7 +8,7 @@ use crate::prove::assess::levels::FaultCountVerdict;
 use crate::prove::assess::risk::{Risk, Risks};
 use crate::prove::minimize::counterexample::Counterexample;
 use crate::prove::options::ENUMERATED_SEED;
-use crate::prove::report::{Proof, ProofStage, SearchMethod, count_phrase};
+use crate::prove::report::{Proof, ProofStage, SearchMethod, format_count_with_noun};
 use crate::prove::runs::batch::{SearchFailure, run_seed};
 use crate::scenario::Scenario;
 use crate::sim::outcome::Verdict;
@@ -42,7 +42,7 @@ pub(super) fn summary_sentence(
             let with = match found.faults {
                 0 if scenario.faults.is_empty() => "with no fault injected".to_owned(),
                 0 => "with only the scenario's own faults".to_owned(),
-                n => format!("with {} injected", count_phrase(n as u32, "fault")),
+                n => format!("with {} injected", format_count_with_noun(n as u32, "fault")),
             };
             format!("{with}, {}", found.plans_own.message)
         }
@@ -52,13 +52,13 @@ pub(super) fn summary_sentence(
         }
         (Verdict::Holds, _) if !risks.residual_risks.is_empty() => format!(
             "no flaw was found in {runs} runs with up to {}, but {}",
-            count_phrase(options.faults, "injected fault"),
-            count_phrase(risks.residual_risks.len() as u32, "residual risk")
+            format_count_with_noun(options.faults, "injected fault"),
+            format_count_with_noun(risks.residual_risks.len() as u32, "residual risk")
         ),
         (Verdict::Holds, _) => {
             format!(
                 "no invariant was violated in {runs} runs with up to {}",
-                count_phrase(options.faults, "injected fault")
+                format_count_with_noun(options.faults, "injected fault")
             )
         }
         (Verdict::Undecided, _) => format!("no verdict after {runs} runs"),
@@ -94,7 +94,7 @@ fn verdict_for_fault_count(proof: &Proof, faults: u32) -> FaultCountVerdict {
         None if proof.verdict == Verdict::Refuted => "not tested, because fewer faults refute the plan".to_owned(),
         None => "not tested".to_owned(),
         Some(verdict) if faults == 0 => fault_free_verdict_text(proof, verdict, &stages),
-        Some(verdict) => summary_with_faults(proof, verdict, faults),
+        Some(verdict) => verdict_summary_for_fault_count(proof, verdict, faults),
     };
     let runs = stages.iter().fold(0_u64, |runs, stage| runs.saturating_add(stage.tally.runs));
     FaultCountVerdict { faults, verdict, summary, runs, reduced: stages.iter().any(is_reduced) }
@@ -112,10 +112,11 @@ fn fault_free_verdict_text(proof: &Proof, verdict: Verdict, stages: &[&ProofStag
     .to_owned()
 }
 
-fn summary_with_faults(proof: &Proof, verdict: Verdict, faults: u32) -> String {
+fn verdict_summary_for_fault_count(proof: &Proof, verdict: Verdict, faults: u32) -> String {
     let count = |risks: &[Risk]| risks.iter().filter(|risk| risk.faults == faults).count() as u32;
     let (flaws, residual) = (count(&proof.risks.flaws), count(&proof.risks.residual_risks));
-    let found = format!("{}, {}", count_phrase(flaws, "flaw"), count_phrase(residual, "residual risk"));
+    let found =
+        format!("{}, {}", format_count_with_noun(flaws, "flaw"), format_count_with_noun(residual, "residual risk"));
     match verdict {
         Verdict::Refuted if flaws == 0 && proof.caveats.strict => format!("{found}, which --strict rejects"),
         Verdict::Undecided => format!("{found}, but not proven"),

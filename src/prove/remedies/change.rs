@@ -112,7 +112,7 @@ pub(crate) const COREDNS_LAMEDUCK_SETTING: TunableSetting = TunableSetting {
     cost: "each pod takes that much longer to terminate",
     manifest_field: "`lameduck` in the `health` block of the Corefile",
 };
-pub(crate) const VIP_WAITS_FOR_NETWORK_SETTING: TunableSetting = TunableSetting {
+pub(crate) const VIP_AWAITS_NODE_NETWORK_SETTING: TunableSetting = TunableSetting {
     key: "l2_announcement.waits_for_network",
     effect: "keeps the address away from a node with the condition NetworkUnavailable",
     cost: "an upgrade of MetalLB to 0.13.10 or later, and a CNI plugin that sets the condition after a reboot",
@@ -173,13 +173,13 @@ pub(crate) const READINESS_DELAY_SETTING: TunableSetting = TunableSetting {
     cost: "each restart takes that long, and a slower catch-up still breaks the quorum",
     manifest_field: "spec.template.spec.containers[].readinessProbe.initialDelaySeconds",
 };
-pub(crate) const DATA_COPIES_SETTING: TunableSetting = TunableSetting {
+pub(crate) const DATA_REPLICATION_FACTOR_SETTING: TunableSetting = TunableSetting {
     key: "replication.copies",
     effect: "keeps the data available while one copy is down",
     cost: "more storage, and existing data must be copied before the upgrade",
     manifest_field: "",
 };
-pub(crate) const CLIENT_RETRY_SETTING: TunableSetting = TunableSetting {
+pub(crate) const CLIENT_RETRY_ON_LEADER_CHANGE_SETTING: TunableSetting = TunableSetting {
     key: "replication.client_retry",
     effect: "lets clients wait for the new leader instead of failing",
     cost: "requests are slow during a leader change, and must be safe to repeat",
@@ -197,7 +197,7 @@ pub(crate) const LAST_VOLUME_COPY_POLICY_SETTING: TunableSetting = TunableSettin
     cost: "drains wait for the copy, which needs a node with free space",
     manifest_field: "",
 };
-pub(crate) const EVICTION_RESPONSE_SETTING: TunableSetting = TunableSetting {
+pub(crate) const OPERATOR_EVICTION_RESPONSE_SETTING: TunableSetting = TunableSetting {
     key: "evictions.answer",
     effect: "lets the upgrade tool evict the pods itself, within their PodDisruptionBudget",
     cost: "the operator no longer checks that a pod can be spared",
@@ -221,7 +221,7 @@ pub(crate) const API_HEALTH_CHECK_SETTING: TunableSetting = TunableSetting {
     cost: "the load balancer must be able to make HTTPS health checks",
     manifest_field: "",
 };
-pub(crate) const API_LOAD_BALANCER_ON_DOWN_SETTING: TunableSetting = TunableSetting {
+pub(crate) const API_LB_UNHEALTHY_SERVER_ACTION_SETTING: TunableSetting = TunableSetting {
     key: "control_plane.load_balancer.on_down",
     effect: "makes the clients of an unhealthy API server reconnect to another one",
     cost: "a health check that fails by mistake also interrupts their watches",
@@ -240,7 +240,7 @@ pub(crate) const TUNABLE_WORKLOAD_SETTINGS: &[TunableSetting] = &[
     READINESS_PERIOD_SETTING,
     READINESS_FAILURE_THRESHOLD_SETTING,
     COREDNS_LAMEDUCK_SETTING,
-    VIP_WAITS_FOR_NETWORK_SETTING,
+    VIP_AWAITS_NODE_NETWORK_SETTING,
     STARTUP_PROBE_SETTING,
     TOPOLOGY_SPREAD_SETTING,
     NATIVE_SIDECAR_SETTING,

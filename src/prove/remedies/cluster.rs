@@ -100,9 +100,9 @@ impl StrategyGoal {
 impl ScenarioIndex<'_> {
     pub(super) fn cluster_wide_remedy(&self, cause: Cause) -> Remedy {
         let control_plane = |manual: &str| {
-            Remedy::manual(manual)
-                .with_standard_changes(self.control_plane_size_change(CONTROL_PLANE_NODES_MIN))
-                .with_standard_changes(self.strategy_changes_toward(StrategyGoal::OneControlPlaneNodeAtATime))
+            Remedy::with_only_manual_steps(manual)
+                .with_best_practice_changes(self.control_plane_size_change(CONTROL_PLANE_NODES_MIN))
+                .with_best_practice_changes(self.strategy_changes_toward(StrategyGoal::OneControlPlaneNodeAtATime))
         };
         match cause {
             Cause::QuorumLost => control_plane(
@@ -113,13 +113,15 @@ impl ScenarioIndex<'_> {
             Cause::ApiDown => {
                 control_plane("upgrade one control-plane node at a time, and make the API load balancer check /readyz")
             }
-            Cause::VersionSkew => Remedy::manual(
+            Cause::VersionSkew => Remedy::with_only_manual_steps(
                 "upgrade the control plane before the nodes, one minor version at a time (strategy.hops)",
             ),
             Cause::SubnetFull => self.full_subnet_remedy(),
-            Cause::UpgradeStopped => Remedy::manual("resolve the error above, then run the upgrade again")
-                .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::IgnoreDaemonSets)),
-            other => Remedy::manual(super::manual_fix(other)),
+            Cause::UpgradeStopped => {
+                Remedy::with_only_manual_steps("resolve the error above, then run the upgrade again")
+                    .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::IgnoreDaemonSets))
+            }
+            other => Remedy::with_only_manual_steps(super::manual_fix(other)),
         }
     }
 
@@ -141,7 +143,7 @@ impl ScenarioIndex<'_> {
     }
 
     /// Whether the upgrade strategy has a setting `key`, such as `max_surge`, whose value is more than one node.
-    pub(super) fn is_strategy_value_above_one_node(&self, key: &str) -> bool {
+    pub(super) fn strategy_setting_exceeds_one_node(&self, key: &str) -> bool {
         self.new_strategy_value_toml(key, SuggestedValue::LowerToOne).is_some()
     }
 

@@ -35,7 +35,7 @@ pub(super) struct Remedy {
 }
 
 impl Remedy {
-    fn with_standard_changes(mut self, changes: impl IntoIterator<Item = SettingChange>) -> Remedy {
+    fn with_best_practice_changes(mut self, changes: impl IntoIterator<Item = SettingChange>) -> Remedy {
         for change in changes {
             if !self.best_practices.iter().any(|known| known.setting == change.setting && known.table == change.table) {
                 self.best_practices.push(change);
@@ -56,7 +56,7 @@ impl Remedy {
         changes.into_iter().fold(self, |remedy, change| remedy.with_alternative([change]))
     }
 
-    fn manual(text: impl Into<String>) -> Remedy {
+    fn with_only_manual_steps(text: impl Into<String>) -> Remedy {
         Remedy { manual_steps: text.into(), ..Remedy::default() }
     }
 
@@ -82,19 +82,28 @@ impl ScenarioIndex<'_> {
             return main;
         }
         remedies.fold(main, |all, more| {
-            more.alternatives.into_iter().fold(all.with_standard_changes(more.best_practices), Remedy::with_alternative)
+            more.alternatives
+                .into_iter()
+                .fold(all.with_best_practice_changes(more.best_practices), Remedy::with_alternative)
         })
     }
 
     fn remedy_for_cause(&self, app: Option<AppId>, cause: Cause) -> Remedy {
         match app {
-            Some(app) => self.restrict_to_operator_fields(app, self.workload_remedy(app, cause)),
+            Some(app) => self.adapt_remedy_to_operator_workload(app, self.workload_remedy(app, cause)),
             None => self.cluster_wide_remedy(cause),
         }
     }
 
+    fn empty_dir_remedy(&self) -> Remedy {
+        Remedy::with_only_manual_steps("pass --delete-emptydir-data to `kubectl drain` if the data may be lost")
+            .with_best_practice_changes(self.strategy_changes_toward(StrategyGoal::EmptyDir))
+    }
+
     fn workload_remedy(&self, app: AppId, cause: Cause) -> Remedy {
-        let protect = |text: &str| Remedy::manual(text).with_standard_changes(self.missing_safeguard_changes(app));
+        let protect = |text: &str| {
+            Remedy::with_only_manual_steps(text).with_best_practice_changes(self.missing_safeguard_changes(app))
+        };
         match cause {
             Cause::SingleReplica | Cause::PdbAllowsNoEviction if self.is_inherent_in_workload_design(app, cause) => {
                 self.cannot_scale_remedy(app, cause)
@@ -103,21 +112,20 @@ impl ScenarioIndex<'_> {
             Cause::PdbAllowsNoEviction => self.blocking_pdb_remedy(app),
             Cause::NoPdb | Cause::WebhookDown => self.keep_one_pod_ready_remedy(app, cause),
             Cause::AllPodsOnOneNode => self.colocated_pods_remedy(app),
-            Cause::PdbAwaitsPending | Cause::Unschedulable => self.capacity_remedy(app),
+            Cause::PdbAwaitsPending | Cause::Unschedulable => self.unschedulable_pods_remedy(app),
             Cause::DrainTimeout => self.drain_timeout_remedy(app),
-            Cause::EmptyDir => Remedy::manual("pass --delete-emptydir-data to `kubectl drain` if the data may be lost")
-                .with_standard_changes(self.strategy_changes_toward(StrategyGoal::EmptyDir)),
+            Cause::EmptyDir => self.empty_dir_remedy(),
             Cause::PdbBypassed => self.bypassed_pdb_remedy(app),
             Cause::NotEvicted => self.undrained_node_remedy(),
             Cause::NoPreStop | Cause::ShortPreStop | Cause::PreStopUsesUpGracePeriod | Cause::SidecarStopsFirst => {
-                self.early_exit_remedy(app)
+                self.pod_exits_while_serving_remedy(app)
             }
             Cause::CutConnections | Cause::IgnoresSigterm => self.cut_connections_remedy(app),
             Cause::NoReadinessProbe => {
-                protect("add a readiness probe").with_standard_changes(self.readiness_probe_change(app))
+                protect("add a readiness probe").with_best_practice_changes(self.readiness_probe_change(app))
             }
-            Cause::TransitNodeDown | Cause::DaemonSetPod => self.transit_node_failure_remedy(app, cause),
-            Cause::NoLoadBalancerTargets => self.no_targets_remedy(app),
+            Cause::TransitNodeDown | Cause::DaemonSetPod => self.requests_via_stopped_node_remedy(app, cause),
+            Cause::NoLoadBalancerTargets => self.no_healthy_lb_targets_remedy(app),
             Cause::Overload => protect("run more replicas, or drain fewer nodes at a time")
                 .with_alternative(self.one_more_replica_changes(app))
                 .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime)),
@@ -126,7 +134,7 @@ impl ScenarioIndex<'_> {
             Cause::CachedAddresses => self.cached_addresses_remedy(app),
             Cause::L2AnnouncedWithoutPod | Cause::L2MovesAfterPodExit => self.vip_with_local_policy_remedy(app),
             Cause::L2EarlyFailback => self.early_vip_return_remedy(app),
-            Cause::L2Failover => self.address_failover_remedy(app),
+            Cause::L2Failover => self.virtual_ip_failover_remedy(app),
             Cause::NoSpareReplica => self.spare_replica_remedy(app),
             Cause::SlowEndpointUpdate => self.longer_pre_stop_remedy(app),
             Cause::KubeletsOnFailedApiServer => self.api_failover_remedy(),
@@ -158,40 +166,42 @@ impl ScenarioIndex<'_> {
             | Cause::ApiDown
             | Cause::SubnetFull
             | Cause::UpgradeStopped
-            | Cause::OtherInvariant => Remedy::manual(manual_fix(cause)),
+            | Cause::OtherInvariant => Remedy::with_only_manual_steps(manual_fix(cause)),
         }
     }
 
     /// The remedy for a workload whose pods find no node.
-    fn capacity_remedy(&self, app: AppId) -> Remedy {
-        Remedy::manual("add node capacity or quota, or relax the pods' scheduling constraints")
+    fn unschedulable_pods_remedy(&self, app: AppId) -> Remedy {
+        Remedy::with_only_manual_steps("add node capacity or quota, or relax the pods' scheduling constraints")
             .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::Surge))
             .with_alternative(self.grow_node_pool_change(Some(app)))
     }
 
     fn colocated_pods_remedy(&self, app: AppId) -> Remedy {
-        Remedy::manual("remove the pod affinity, and spread the pods across nodes")
-            .with_standard_changes(self.node_spread_change(app))
-            .with_standard_changes(self.missing_safeguard_changes(app))
+        Remedy::with_only_manual_steps("remove the pod affinity, and spread the pods across nodes")
+            .with_best_practice_changes(self.node_spread_change(app))
+            .with_best_practice_changes(self.missing_safeguard_changes(app))
     }
 
     fn drain_timeout_remedy(&self, app: AppId) -> Remedy {
-        Remedy::manual("spread the pods across nodes, or allow more evictions at a time")
+        Remedy::with_only_manual_steps("spread the pods across nodes, or allow more evictions at a time")
             .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::LongerDrainTimeout))
             .with_alternative(self.node_spread_change(app))
     }
 
     /// The remedy for pods that are deleted despite their PodDisruptionBudget.
     fn bypassed_pdb_remedy(&self, app: AppId) -> Remedy {
-        Remedy::manual("drain nodes through the Eviction API, and give replacement pods time and capacity")
-            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::UseEvictionApi))
-            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::LongerDrainTimeout))
-            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::Surge))
-            .with_alternative(self.grow_node_pool_change(Some(app)))
+        Remedy::with_only_manual_steps(
+            "drain nodes through the Eviction API, and give replacement pods time and capacity",
+        )
+        .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::UseEvictionApi))
+        .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::LongerDrainTimeout))
+        .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::Surge))
+        .with_alternative(self.grow_node_pool_change(Some(app)))
     }
 
     fn undrained_node_remedy(&self) -> Remedy {
-        Remedy::manual(
+        Remedy::with_only_manual_steps(
             "use a strategy that drains each node before it stops. Only client retries can hide a sudden failure",
         )
         .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::UseEvictionApi))
@@ -203,11 +213,11 @@ impl ScenarioIndex<'_> {
         // Only a PDB with an integer minAvailable can protect pods without a scale subresource, such as bare pods.
         if cause == Cause::NoPdb && self.app(app).keeper != PodController::Controller {
             let least = self.app(app).replicas.saturating_sub(1);
-            return Remedy::manual(format!("add a PodDisruptionBudget with minAvailable: {least}"));
+            return Remedy::with_only_manual_steps(format!("add a PodDisruptionBudget with minAvailable: {least}"));
         }
-        Remedy::manual("keep a pod Ready with two or more replicas and a PodDisruptionBudget")
-            .with_standard_changes(self.missing_safeguard_changes(app))
-            .with_standard_changes(self.replicas_and_pdb_changes(app))
+        Remedy::with_only_manual_steps("keep a pod Ready with two or more replicas and a PodDisruptionBudget")
+            .with_best_practice_changes(self.missing_safeguard_changes(app))
+            .with_best_practice_changes(self.replicas_and_pdb_changes(app))
             .with_each_as_alternative(self.shared_pdb_limit_changes(app))
             .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
     }

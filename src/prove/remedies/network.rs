@@ -49,7 +49,7 @@ impl ScenarioIndex<'_> {
     }
 
     /// The root cause of failed requests, if it is specific to cluster DNS or to a Service's announced virtual IP.
-    pub(crate) fn network_cause(&self, app: AppId, symptom: RequestFailureSymptom) -> Option<Cause> {
+    pub(crate) fn dns_or_virtual_ip_failure_cause(&self, app: AppId, symptom: RequestFailureSymptom) -> Option<Cause> {
         let is_early_exit =
             matches!(symptom, RequestFailureSymptom::DeletedPodStopped | RequestFailureSymptom::ConnectionsClosed);
         let spec = self.app(app);
@@ -87,15 +87,15 @@ impl ScenarioIndex<'_> {
     /// The remedy for a DNS pod that exits while kube-proxy still routes queries to it.
     pub(super) fn short_lameduck_remedy(&self, app: AppId) -> Remedy {
         let doubled = seconds_rounded_up(self.scenario.layout.network.lameduck_duration(app)) * 2;
-        Remedy::manual("keep terminating DNS pods answering until kube-proxy stops routing to them")
-            .with_standard_changes(self.missing_safeguard_changes(app))
-            .with_standard_changes(self.lameduck_changes(app, LAMEDUCK_MIN_S))
+        Remedy::with_only_manual_steps("keep terminating DNS pods answering until kube-proxy stops routing to them")
+            .with_best_practice_changes(self.missing_safeguard_changes(app))
+            .with_best_practice_changes(self.lameduck_changes(app, LAMEDUCK_MIN_S))
             .with_alternative(self.lameduck_changes(app, doubled))
     }
 
     /// The remedy for queries that conntrack entries send to a DNS pod after it has exited.
     pub(super) fn stale_conntrack_remedy(&self, app: AppId) -> Remedy {
-        let remedy = Remedy::manual(
+        let remedy = Remedy::with_only_manual_steps(
             "use a readiness probe that fails within the lameduck period, such as CoreDNS's /ready, or run NodeLocal \
              DNSCache",
         );
@@ -104,13 +104,14 @@ impl ScenarioIndex<'_> {
         let Some(probe) = self.app(app).readiness.filter(|_| can_fail) else { return remedy };
         let seconds = seconds_rounded_up(DNS_PROBE_PERIOD);
         let summary = format!("periodSeconds: {seconds} in the readiness probe");
-        let period = self.workload_change(app, change::READINESS_PERIOD_SETTING, format!("\"{seconds}s\""), summary);
+        let period =
+            self.workload_setting_change(app, change::READINESS_PERIOD_SETTING, format!("\"{seconds}s\""), summary);
         let summary = "failureThreshold: 1 in the readiness probe";
-        let threshold = self.workload_change(app, change::READINESS_FAILURE_THRESHOLD_SETTING, 1, summary);
+        let threshold = self.workload_setting_change(app, change::READINESS_FAILURE_THRESHOLD_SETTING, 1, summary);
         remedy
-            .with_standard_changes((probe.period > DNS_PROBE_PERIOD).then_some(period))
-            .with_standard_changes((probe.failures > 1).then_some(threshold))
-            .with_standard_changes(self.lameduck_changes(app, LAMEDUCK_MIN_S))
+            .with_best_practice_changes((probe.period > DNS_PROBE_PERIOD).then_some(period))
+            .with_best_practice_changes((probe.failures > 1).then_some(threshold))
+            .with_best_practice_changes(self.lameduck_changes(app, LAMEDUCK_MIN_S))
     }
 
     /// The remedy for clients whose cached pod addresses all stop answering. A pod that keeps serving for one cache
@@ -120,35 +121,39 @@ impl ScenarioIndex<'_> {
             self.client_dns_cache_interval(app).filter(|interval| *interval <= MAX_ADDRESS_CACHE_TTL_FOR_PRE_STOP);
         let sleep =
             interval.map(|interval| (seconds_rounded_up(interval) + PRE_STOP_SLEEP_MARGIN_S).next_multiple_of(5));
-        Remedy::manual("make clients look up the pods more often, or call them through a Service with a cluster IP")
-            .with_standard_changes(sleep.into_iter().flat_map(|seconds| self.pre_stop_changes(app, seconds)))
-            .with_standard_changes(self.missing_safeguard_changes(app))
+        Remedy::with_only_manual_steps(
+            "make clients look up the pods more often, or call them through a Service with a cluster IP",
+        )
+        .with_best_practice_changes(sleep.into_iter().flat_map(|seconds| self.pre_stop_changes(app, seconds)))
+        .with_best_practice_changes(self.missing_safeguard_changes(app))
     }
 
     /// The remedy for a Service with `externalTrafficPolicy: Local` whose virtual IP is announced by a node without a
     /// serving pod.
     pub(super) fn vip_with_local_policy_remedy(&self, app: AppId) -> Remedy {
-        Remedy::manual("set externalTrafficPolicy: Cluster, or run the pods as a DaemonSet")
-            .with_standard_changes(self.cluster_traffic_policy_change(app))
-            .with_standard_changes(self.missing_safeguard_changes(app))
+        Remedy::with_only_manual_steps("set externalTrafficPolicy: Cluster, or run the pods as a DaemonSet")
+            .with_best_practice_changes(self.cluster_traffic_policy_change(app))
+            .with_best_practice_changes(self.missing_safeguard_changes(app))
     }
 
     /// The remedy for a Service's virtual IP that returns to a restarted node before that node has a pod network.
     pub(super) fn early_vip_return_remedy(&self, app: AppId) -> Remedy {
         let summary = "a speaker that waits for the pod network (MetalLB 0.13.10 or later)";
         let is_early = self.vip_announcement(app).is_some_and(|announcement| !announcement.waits_for_network);
-        let waiting_speaker = self.workload_change(app, change::VIP_WAITS_FOR_NETWORK_SETTING, true, summary);
-        Remedy::manual("keep a speaker running on at least one other node that has a pod network")
-            .with_standard_changes(is_early.then_some(waiting_speaker))
+        let waiting_speaker = self.workload_setting_change(app, change::VIP_AWAITS_NODE_NETWORK_SETTING, true, summary);
+        Remedy::with_only_manual_steps("keep a speaker running on at least one other node that has a pod network")
+            .with_best_practice_changes(is_early.then_some(waiting_speaker))
     }
 
     /// The remedy for the requests that are lost whenever a Service's virtual IP moves to another node.
-    pub(super) fn address_failover_remedy(&self, app: AppId) -> Remedy {
+    pub(super) fn virtual_ip_failover_remedy(&self, app: AppId) -> Remedy {
         let accept = crate::sim::findings::ACCEPT_OUTAGE_ADVICE;
         let honors_label = self.vip_announcement(app).is_some_and(|announcement| announcement.honors_exclude_label);
-        Remedy::manual(format!("announce the address from several nodes with BGP or a load balancer, or {accept}"))
-            .with_each_as_alternative(
-                self.strategy_changes_toward(StrategyGoal::PostDrainDelay).into_iter().filter(|_| honors_label),
-            )
+        Remedy::with_only_manual_steps(format!(
+            "announce the address from several nodes with BGP or a load balancer, or {accept}"
+        ))
+        .with_each_as_alternative(
+            self.strategy_changes_toward(StrategyGoal::PostDrainDelay).into_iter().filter(|_| honors_label),
+        )
     }
 }

@@ -51,7 +51,7 @@ impl<'p> ScenarioIndex<'p> {
     /// Whether the way a pod stops makes no difference to clients, because they retry or use only the leader.
     pub(crate) fn is_pod_shutdown_irrelevant_to_clients(&self, app: AppId) -> bool {
         self.replicated_application(app).is_some_and(|it| {
-            !it.client_retry_period.is_zero() || it.pods_service_selects() == PodsSelectedByService::Leader
+            !it.client_retry_period.is_zero() || it.roles_selected_by_service() == PodsSelectedByService::Leader
         })
     }
 
@@ -63,10 +63,13 @@ impl<'p> ScenarioIndex<'p> {
         };
         if cause == Cause::OperatorPdbLeader {
             let summary = "no PodDisruptionBudget from the operator, at the price of an outage";
-            let no_pdb = self.workload_change(application.app, change::OPERATOR_PDB_SETTING, "\"none\"", summary);
-            Remedy::manual("run a second member that can take over, or turn off the operator's PodDisruptionBudgets")
-                .with_standard_changes([self.workload_change(app, change::REPLICAS_SETTING, 2, "2 replicas")])
-                .with_alternative([no_pdb])
+            let no_pdb =
+                self.workload_setting_change(application.app, change::OPERATOR_PDB_SETTING, "\"none\"", summary);
+            Remedy::with_only_manual_steps(
+                "run a second member that can take over, or turn off the operator's PodDisruptionBudgets",
+            )
+            .with_best_practice_changes([self.workload_setting_change(app, change::REPLICAS_SETTING, 2, "2 replicas")])
+            .with_alternative([no_pdb])
         } else if cause == Cause::LastVolumeCopy {
             self.last_volume_copy_remedy(application).with_each_as_alternative(longer_timeout())
         } else if cause == Cause::QuorumTooSmall {
@@ -74,30 +77,39 @@ impl<'p> ScenarioIndex<'p> {
         } else if cause == Cause::QuorumUnprotected {
             self.unprotected_quorum_remedy(application)
         } else if cause == Cause::ReadyBeforeInSync {
-            Remedy::manual("use a readiness probe that passes only once the member is in sync")
-                .with_standard_changes(
+            Remedy::with_only_manual_steps("use a readiness probe that passes only once the member is in sync")
+                .with_best_practice_changes(
                     application.members.iter().map(|app| self.readiness_delay_change(*app, application)),
                 )
-                .with_standard_changes(self.unprotected_quorum_remedy(application).best_practices)
+                .with_best_practice_changes(self.unprotected_quorum_remedy(application).best_practices)
         } else if cause == Cause::LeaderChange {
-            Remedy::manual("make clients retry until a new leader serves, or plan for a short outage and accept it")
-                .with_alternative(self.longer_client_retry_change(application))
+            Remedy::with_only_manual_steps(
+                "make clients retry until a new leader serves, or plan for a short outage and accept it",
+            )
+            .with_alternative(self.longer_client_retry_change(application))
         } else {
-            Remedy::manual("give drains time to wait for the operator, and restore any member that is out of sync")
-                .with_each_as_alternative(longer_timeout())
-                .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
+            Remedy::with_only_manual_steps(
+                "give drains time to wait for the operator, and restore any member that is out of sync",
+            )
+            .with_each_as_alternative(longer_timeout())
+            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
         }
     }
 
     fn last_volume_copy_remedy(&self, application: &ReplicatedApp) -> Remedy {
         let (app, copies) = (application.app, application.data_copy_count(&self.scenario.spec));
         let summary = format!("{MIN_REPLICATED_APP_MEMBERS} copies of each volume");
-        let more = self.workload_change(app, change::DATA_COPIES_SETTING, MIN_REPLICATED_APP_MEMBERS, summary);
+        let more = self.workload_setting_change(
+            app,
+            change::DATA_REPLICATION_FACTOR_SETTING,
+            MIN_REPLICATED_APP_MEMBERS,
+            summary,
+        );
         let summary = "moving only the last copy off a node";
-        let moves = self.workload_change(app, change::LAST_VOLUME_COPY_POLICY_SETTING, "\"move\"", summary);
+        let moves = self.workload_setting_change(app, change::LAST_VOLUME_COPY_POLICY_SETTING, "\"move\"", summary);
         let already_moves = application.pdb == OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Move);
-        Remedy::manual("keep a healthy copy of each volume on a node that is not being drained")
-            .with_standard_changes((copies < 2).then_some(more))
+        Remedy::with_only_manual_steps("keep a healthy copy of each volume on a node that is not being drained")
+            .with_best_practice_changes((copies < 2).then_some(more))
             .with_alternative((!already_moves).then_some(moves))
             .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
     }
@@ -109,20 +121,21 @@ impl<'p> ScenarioIndex<'p> {
             application.max_out_of_sync_data_copies(spec) == Some(0) || application.node_storage.is_some();
         let more_copies = (lacks_copies && application.replication_factor.is_some_and(|old| old < copies)).then(|| {
             let summary = format!("{copies} copies of the data");
-            self.workload_change(application.app, change::DATA_COPIES_SETTING, copies, summary)
+            self.workload_setting_change(application.app, change::DATA_REPLICATION_FACTOR_SETTING, copies, summary)
         });
         // Suggest more replicas only for a workload that an operator manages. New pods of a plain StatefulSet may never
         // join the application's quorum.
         let grow = |workloads: &[AppId], members: u32| {
             let [app] = *workloads else { return None };
             let is_too_small = self.app(app).replicas < members && !self.app(app).is_daemon();
-            (is_too_small && self.managing_custom_resource(app).is_some())
-                .then(|| self.workload_change(app, change::REPLICAS_SETTING, members, format!("{members} replicas")))
+            (is_too_small && self.managing_custom_resource(app).is_some()).then(|| {
+                self.workload_setting_change(app, change::REPLICAS_SETTING, members, format!("{members} replicas"))
+            })
         };
-        Remedy::manual("run enough members and copies that one can be down, usually three")
-            .with_standard_changes(more_copies)
-            .with_standard_changes(grow(&application.members, copies).filter(|_| lacks_copies))
-            .with_standard_changes(grow(&application.voters, MIN_REPLICATED_APP_MEMBERS))
+        Remedy::with_only_manual_steps("run enough members and copies that one can be down, usually three")
+            .with_best_practice_changes(more_copies)
+            .with_best_practice_changes(grow(&application.members, copies).filter(|_| lacks_copies))
+            .with_best_practice_changes(grow(&application.voters, MIN_REPLICATED_APP_MEMBERS))
     }
 
     fn unprotected_quorum_remedy(&self, application: &ReplicatedApp) -> Remedy {
@@ -130,12 +143,12 @@ impl<'p> ScenarioIndex<'p> {
         let allows_several = self.pdbs(app).iter().all(|pdb| self.scenario.spec.evictions_allowed(pdb) > 1);
         let own = match *self.pdbs(app) {
             [] if application.workloads().count() == 1 => Some(self.inline_pdb_change(app, None)),
-            [own] if self.is_inline_workload_pdb(app, own) => Some(self.inline_pdb_change(app, Some(own))),
+            [own] if self.is_pdb_defined_in_workload_table(app, own) => Some(self.inline_pdb_change(app, Some(own))),
             _ => None,
         };
-        Remedy::manual("select all members with one PodDisruptionBudget that has maxUnavailable: 1")
-            .with_standard_changes(own.filter(|_| allows_several && !self.app(app).is_daemon()))
-            .with_standard_changes(self.shared_pdb_limit_changes(app))
+        Remedy::with_only_manual_steps("select all members with one PodDisruptionBudget that has maxUnavailable: 1")
+            .with_best_practice_changes(own.filter(|_| allows_several && !self.app(app).is_daemon()))
+            .with_best_practice_changes(self.shared_pdb_limit_changes(app))
             .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
     }
 
@@ -148,7 +161,7 @@ impl<'p> ScenarioIndex<'p> {
             Some(_) => (change::READINESS_DELAY_SETTING, format!("\"{seconds}s\"")),
             None => (change::READINESS_PROBE_SETTING, format!("{{ initial_delay = \"{seconds}s\" }}")),
         };
-        self.workload_change(app, setting, value, summary)
+        self.workload_setting_change(app, setting, value, summary)
     }
 
     fn longer_client_retry_change(&self, application: &ReplicatedApp) -> Option<SettingChange> {
@@ -158,7 +171,12 @@ impl<'p> ScenarioIndex<'p> {
         );
         let summary = format!("clients that retry for {seconds} s (a change to the applications that call it)");
         (application.client_retry_period < Span::secs(seconds)).then(|| {
-            self.workload_change(application.app, change::CLIENT_RETRY_SETTING, format!("\"{seconds}s\""), summary)
+            self.workload_setting_change(
+                application.app,
+                change::CLIENT_RETRY_ON_LEADER_CHANGE_SETTING,
+                format!("\"{seconds}s\""),
+                summary,
+            )
         })
     }
 
@@ -172,20 +190,22 @@ impl<'p> ScenarioIndex<'p> {
                 if hook.admit_setting.is_empty() { String::new() } else { format!(" ({})", hook.admit_setting) };
             let summary = format!("a webhook that admits evictions{field}");
             let table = format!("webhook.{}", webhook.name);
-            Some(change::EVICTION_RESPONSE_SETTING.change_to(&table, "\"allow\"", summary))
+            Some(change::OPERATOR_EVICTION_RESPONSE_SETTING.change_to(&table, "\"allow\"", summary))
         });
-        Remedy::manual("make the webhook admit evictions, or use an upgrade tool that retries a denied eviction")
-            .with_alternative(changes)
+        Remedy::with_only_manual_steps(
+            "make the webhook admit evictions, or use an upgrade tool that retries a denied eviction",
+        )
+        .with_alternative(changes)
     }
 
     /// Adapts `remedy` if an operator manages the workload `app`. Removes the changes that the operator would undo or
     /// that would clash with its PodDisruptionBudgets. The other changes get the name of the custom resource's field.
-    pub(super) fn restrict_to_operator_fields(&self, app: AppId, remedy: Remedy) -> Remedy {
+    pub(super) fn adapt_remedy_to_operator_workload(&self, app: AppId, remedy: Remedy) -> Remedy {
         if self.managing_custom_resource(app).is_none() && !self.has_operator_pdb(app) {
             return remedy;
         }
         let restrict = |changes: Vec<SettingChange>| -> Vec<SettingChange> {
-            changes.into_iter().filter_map(|change| self.as_operator_change(app, change)).collect_vec()
+            changes.into_iter().filter_map(|change| self.to_custom_resource_change(app, change)).collect_vec()
         };
         let manual = match self.managing_custom_resource(app) {
             Some(resource) if !remedy.manual_steps.ends_with(crate::sim::findings::ACCEPT_OUTAGE_ADVICE) => format!(
@@ -194,18 +214,20 @@ impl<'p> ScenarioIndex<'p> {
             ),
             Some(_) | None => remedy.manual_steps,
         };
-        let restricted = Remedy::manual(manual).with_standard_changes(restrict(remedy.best_practices));
+        let restricted =
+            Remedy::with_only_manual_steps(manual).with_best_practice_changes(restrict(remedy.best_practices));
         remedy.alternatives.into_iter().map(restrict).fold(restricted, Remedy::with_alternative)
     }
 
-    fn as_operator_change(&self, app: AppId, change: SettingChange) -> Option<SettingChange> {
+    fn to_custom_resource_change(&self, app: AppId, change: SettingChange) -> Option<SettingChange> {
         let is_pdb = [change::PDB_SETTING, change::SHARED_PDB_SETTING].contains(&change.setting);
         if is_pdb && self.has_operator_pdb(app) {
             return None;
         }
         let mut peers = self.replicated_application(app).into_iter().flat_map(ReplicatedApp::workloads);
         let changed = peers.find(|peer| change.workload() == Some(&self.app(*peer).name)).unwrap_or(app);
-        let is_own = is_pdb || change.workload().is_some() && change.setting != change::CLIENT_RETRY_SETTING;
+        let is_own =
+            is_pdb || change.workload().is_some() && change.setting != change::CLIENT_RETRY_ON_LEADER_CHANGE_SETTING;
         let Some(resource) = self.managing_custom_resource(changed).filter(|_| is_own) else { return Some(change) };
         let field = resource.fields.get(if is_pdb { change::PDB_SETTING.key } else { change.setting.key })?;
         let summary = format!("{} ({})", change.summary, resource.describe_field(field));

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::base::{Collect, IdVec, Span};
-use crate::scenario::assumed::AssumptionTopic;
+use crate::scenario::assumed::AssumedValueKind;
 use crate::scenario::{Scenario, WorkloadRole};
 use crate::world::ids::AppId;
 use crate::world::spec::{AppSpec, OnSigterm, PdbSpec, PodController, ProbeSpec};
@@ -30,12 +30,12 @@ impl<'p> ScenarioIndex<'p> {
         }
         let workloads_with_clients =
             scenario.spec.groups.iter().flat_map(|group| [Some(group.app), group.via]).flatten().collect_set();
-        let unknown = |topic: AssumptionTopic| {
+        let unknown = |topic: AssumedValueKind| {
             let entries = scenario.assumed.iter().filter(|assumed| assumed.topic == topic);
             entries.flat_map(|assumed| &assumed.applies_to).map(String::as_str).collect_set()
         };
         let (unknown_start_up, unknown_sigterm) =
-            (unknown(AssumptionTopic::StartUp), unknown(AssumptionTopic::Sigterm));
+            (unknown(AssumedValueKind::StartUp), unknown(AssumedValueKind::Sigterm));
         let (network, mut address_caches) = (&scenario.layout.network, BTreeMap::new());
         for (group, cache) in network.addressing.keys().filter_map(|id| Some((*id, network.address_cache(*id)?))) {
             let longest = address_caches.entry(scenario.spec.groups[group].app).or_insert(cache.interval);
@@ -89,7 +89,7 @@ impl<'p> ScenarioIndex<'p> {
         let spec = self.app(app);
         spec.startup
             .or(spec.liveness)
-            .map_or(SLOW_POD_START_UP_TIME, |probe| SLOW_POD_START_UP_TIME.min(tolerated_start_up(probe)))
+            .map_or(SLOW_POD_START_UP_TIME, |probe| SLOW_POD_START_UP_TIME.min(longest_start_up_probe_tolerates(probe)))
     }
 
     /// Whether the liveness probe would kill a container that takes [`SLOW_POD_START_UP_TIME`] to start.
@@ -99,7 +99,7 @@ impl<'p> ScenarioIndex<'p> {
 }
 
 /// The longest start-up that a probe tolerates: one second less than the time until it first restarts the container.
-fn tolerated_start_up(probe: ProbeSpec) -> Span {
+fn longest_start_up_probe_tolerates(probe: ProbeSpec) -> Span {
     let retries = probe.period.as_nanos().saturating_mul(probe.failures.saturating_sub(1).into());
     Span::nanos(probe.initial_delay.as_nanos().saturating_add(retries)).saturating_sub(Span::secs(1))
 }

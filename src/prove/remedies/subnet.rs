@@ -34,11 +34,13 @@ impl ScenarioIndex<'_> {
         };
         let fullest = self.scenario.layout.subnets.iter().min_by_key(|subnet| spare_nodes(subnet));
         let one_node_fits = fullest.is_some_and(|subnet| spare_nodes(subnet) > 0);
-        let smaller_surge = (one_node_fits && self.is_strategy_value_above_one_node(MAX_SURGE_SETTING.key))
+        let smaller_surge = (one_node_fits && self.strategy_setting_exceeds_one_node(MAX_SURGE_SETTING.key))
             .then(|| MAX_SURGE_SETTING.change_to("strategy", 1, "strategy.max_surge = 1"));
-        Remedy::manual("enlarge the subnet, lower the maximum number of pods per node, or upgrade without surge nodes")
-            .with_alternative(smaller_surge)
-            .with_each_as_alternative(fullest.into_iter().flat_map(|subnet| self.larger_cidr_changes(subnet)))
+        Remedy::with_only_manual_steps(
+            "enlarge the subnet, lower the maximum number of pods per node, or upgrade without surge nodes",
+        )
+        .with_alternative(smaller_surge)
+        .with_each_as_alternative(fullest.into_iter().flat_map(|subnet| self.larger_cidr_changes(subnet)))
     }
 
     /// Changes that enlarge the subnet to each of the next CIDR sizes that have addresses for one more node.

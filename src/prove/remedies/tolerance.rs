@@ -19,17 +19,17 @@ impl ScenarioIndex<'_> {
     /// The remedy for etcd losing quorum when a member fails during the upgrade.
     pub(super) fn etcd_tolerance_remedy(&self) -> Remedy {
         let manual = "upgrade one control-plane node at a time, and check that all etcd members are healthy first";
-        Remedy::manual(manual)
-            .with_standard_changes(self.control_plane_size_change(FAULT_TOLERANT_ETCD_SIZE))
-            .with_standard_changes(self.strategy_changes_toward(StrategyGoal::OneControlPlaneNodeAtATime))
+        Remedy::with_only_manual_steps(manual)
+            .with_best_practice_changes(self.control_plane_size_change(FAULT_TOLERANT_ETCD_SIZE))
+            .with_best_practice_changes(self.strategy_changes_toward(StrategyGoal::OneControlPlaneNodeAtATime))
     }
 
     /// The remedy for a workload whose last pods fail while a drain has removed another pod.
     pub(super) fn spare_replica_remedy(&self, app: AppId) -> Remedy {
         let is_short = self.app(app).replicas < FAULT_TOLERANT_REPLICAS;
-        Remedy::manual("run three or more replicas on different nodes and in different zones")
-            .with_standard_changes(self.one_more_replica_changes(app).into_iter().filter(|_| is_short))
-            .with_standard_changes(self.missing_safeguard_changes(app))
+        Remedy::with_only_manual_steps("run three or more replicas on different nodes and in different zones")
+            .with_best_practice_changes(self.one_more_replica_changes(app).into_iter().filter(|_| is_short))
+            .with_best_practice_changes(self.missing_safeguard_changes(app))
             .with_alternative(self.node_spread_change(app))
             .with_alternative(self.zone_spread_change(app))
             .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
@@ -40,40 +40,49 @@ impl ScenarioIndex<'_> {
     /// The remedy for a drained pod that exits while a fault delays endpoint updates.
     pub(super) fn longer_pre_stop_remedy(&self, app: AppId) -> Remedy {
         let next = PRE_STOP_SLEEPS_TO_TRY_S.into_iter().find(|seconds| Span::secs(*seconds) > self.app(app).pre_stop);
-        Remedy::manual("make the API load balancer close connections to unhealthy API servers, and retry in clients")
-            .with_standard_changes(next.into_iter().flat_map(|seconds| self.pre_stop_changes(app, seconds)))
-            .with_alternative(self.control_plane_size_change(FAULT_TOLERANT_ETCD_SIZE))
+        Remedy::with_only_manual_steps(
+            "make the API load balancer close connections to unhealthy API servers, and retry in clients",
+        )
+        .with_best_practice_changes(next.into_iter().flat_map(|seconds| self.pre_stop_changes(app, seconds)))
+        .with_alternative(self.control_plane_size_change(FAULT_TOLERANT_ETCD_SIZE))
     }
 
     /// The remedy for a fault from which the cluster recovers more slowly during the upgrade.
     pub(super) fn slow_recovery_remedy(&self, app: AppId) -> Remedy {
-        Remedy::manual("keep the Kubernetes API available throughout the upgrade, and upgrade fewer nodes at a time")
-            .with_alternative(self.control_plane_size_change(FAULT_TOLERANT_ETCD_SIZE))
-            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneControlPlaneNodeAtATime))
-            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
-            .with_alternative(self.one_more_replica_changes(app))
+        Remedy::with_only_manual_steps(
+            "keep the Kubernetes API available throughout the upgrade, and upgrade fewer nodes at a time",
+        )
+        .with_alternative(self.control_plane_size_change(FAULT_TOLERANT_ETCD_SIZE))
+        .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneControlPlaneNodeAtATime))
+        .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
+        .with_alternative(self.one_more_replica_changes(app))
     }
 
     /// The remedy for kubelets that miss their heartbeats because they stay connected to a failed API server.
     pub(super) fn api_failover_remedy(&self) -> Remedy {
         let plane = &self.scenario.spec.control_plane;
         if plane.managed {
-            return Remedy::manual("none, because the provider runs the API load balancer. Retry in clients");
+            return Remedy::with_only_manual_steps(
+                "none, because the provider runs the API load balancer. Retry in clients",
+            );
         }
         let summary = "/readyz as the API load balancer's health check";
         let check = change::API_HEALTH_CHECK_SETTING.change_to("cluster", "\"readyz\"", summary);
         let summary = "closing connections to unhealthy API servers";
-        let cut = change::API_LOAD_BALANCER_ON_DOWN_SETTING.change_to("cluster", "\"cut\"", summary);
-        Remedy::manual("make the API load balancer check /readyz often, and close connections to unhealthy API servers")
-            .with_standard_changes((plane.load_balancer.check != HealthCheck::Readyz).then_some(check))
-            .with_standard_changes((plane.load_balancer.on_down == OnDown::Keep).then_some(cut))
+        let cut = change::API_LB_UNHEALTHY_SERVER_ACTION_SETTING.change_to("cluster", "\"cut\"", summary);
+        Remedy::with_only_manual_steps(
+            "make the API load balancer check /readyz often, and close connections to unhealthy API servers",
+        )
+        .with_best_practice_changes((plane.load_balancer.check != HealthCheck::Readyz).then_some(check))
+        .with_best_practice_changes((plane.load_balancer.on_down == OnDown::Keep).then_some(cut))
     }
 
     fn zone_spread_change(&self, app: AppId) -> Option<SettingChange> {
         let spec = self.app(app);
         let has_zones = self.scenario.spec.pools.iter().any(|pool| pool.runs_apps && pool.zones > 1);
         let applies = has_zones && !spec.is_daemon() && !matches!(spec.spread, Spread::Zones(_) | Spread::OnePerHost);
-        applies
-            .then(|| self.workload_change(app, change::TOPOLOGY_SPREAD_SETTING, "\"zones\"", "spreading across zones"))
+        applies.then(|| {
+            self.workload_setting_change(app, change::TOPOLOGY_SPREAD_SETTING, "\"zones\"", "spreading across zones")
+        })
     }
 }

@@ -17,7 +17,7 @@ pub(super) const PRE_STOP_SLEEP_MARGIN_S: u64 = 10;
 const MAX_TRIED_PRE_STOP_SLEEP_S: u64 = 60;
 /// The bounds on the time to leave between the end of the preStop hook and SIGKILL, in seconds. The upper bound is what
 /// the default grace period of 30 s leaves after a 10 s sleep. An estimate.
-const SHUTDOWN_TIME_RANGE_S: std::ops::RangeInclusive<u64> = 10..=20;
+const PRE_STOP_END_TO_SIGKILL_RANGE_S: std::ops::RangeInclusive<u64> = 10..=20;
 /// The startup probe to suggest. It allows 2 minutes, twice the slow pod start-up that fixes are tested with.
 const STARTUP_PROBE_TOML: &str = "{ period = \"5s\", failure_threshold = 24 }";
 /// The connection draining timeout to suggest, in seconds. An estimate that covers ordinary requests.
@@ -31,12 +31,12 @@ pub(super) fn seconds_rounded_up(span: Span) -> u64 {
     span.as_nanos().div_ceil(Span::secs(1).as_nanos())
 }
 
-fn worst_case_span(dist: &Dist) -> Span {
+fn worst_case_duration(dist: &Dist) -> Span {
     dist.max().unwrap_or_else(|| dist.quantile(WORST_CASE_QUANTILE))
 }
 
 impl ScenarioIndex<'_> {
-    pub(super) fn workload_change(
+    pub(super) fn workload_setting_change(
         &self,
         app: AppId,
         setting: TunableSetting,
@@ -55,7 +55,7 @@ impl ScenarioIndex<'_> {
         noun: &str,
     ) -> SettingChange {
         let article = if matches!(seconds, 8 | 11 | 18 | 80..=89 | 800..=899) { "an" } else { "a" };
-        self.workload_change(app, setting, format!("\"{seconds}s\""), format!("{article} {seconds} s {noun}"))
+        self.workload_setting_change(app, setting, format!("\"{seconds}s\""), format!("{article} {seconds} s {noun}"))
     }
 
     /// Whether the problem follows from the workload's design, so that no setting can remove it.
@@ -72,7 +72,9 @@ impl ScenarioIndex<'_> {
     pub(super) fn cannot_scale_remedy(&self, app: AppId, cause: Cause) -> Remedy {
         let spec = self.app(app);
         let obstacle = match self.scenario.workload_role(app) {
-            _ if spec.keeper == PodController::Nobody => return Remedy::manual(super::manual_fix(Cause::BarePod)),
+            _ if spec.keeper == PodController::Nobody => {
+                return Remedy::with_only_manual_steps(super::manual_fix(Cause::BarePod));
+            }
             _ if spec.keeper == PodController::Job => {
                 "evicting a Job's pod restarts its work. Let the Job finish first"
             }
@@ -98,7 +100,7 @@ impl ScenarioIndex<'_> {
             true => "relax the PodDisruptionBudget for a planned outage",
             false => crate::sim::findings::ACCEPT_OUTAGE_ADVICE,
         };
-        Remedy::manual(format!("no safe manifest change, because {obstacle}, or {otherwise}"))
+        Remedy::with_only_manual_steps(format!("no safe manifest change, because {obstacle}, or {otherwise}"))
     }
 
     /// The changes that add the standard protections which a workload lacks: a second replica, a PodDisruptionBudget, a
@@ -119,7 +121,7 @@ impl ScenarioIndex<'_> {
         changes.extend(self.readiness_probe_change(app));
         if self.is_start_up_time_assumed(app) && self.needs_startup_probe(app) && !spec.is_daemon() {
             let summary = "a startup probe";
-            changes.push(self.workload_change(app, change::STARTUP_PROBE_SETTING, STARTUP_PROBE_TOML, summary));
+            changes.push(self.workload_setting_change(app, change::STARTUP_PROBE_SETTING, STARTUP_PROBE_TOML, summary));
         }
         changes
     }
@@ -134,7 +136,7 @@ impl ScenarioIndex<'_> {
             |pdb: &PdbSpec| !(1..replicas).contains(&pdb.disruptions_allowed_when_all_ready(replicas));
         match *self.pdbs(app) {
             [] if takes_pdb => changes.push(self.inline_pdb_change(app, None)),
-            [own] if takes_pdb && self.is_inline_workload_pdb(app, own) && allows_none_or_all(own) => {
+            [own] if takes_pdb && self.is_pdb_defined_in_workload_table(app, own) && allows_none_or_all(own) => {
                 changes.push(self.inline_pdb_change(app, Some(own)));
             }
             _ => {}
@@ -143,7 +145,7 @@ impl ScenarioIndex<'_> {
     }
 
     /// Whether the PodDisruptionBudget is the workload's own `pdb` key, rather than a shared `[[budget]]` table.
-    pub(super) fn is_inline_workload_pdb(&self, app: AppId, budget: &PdbSpec) -> bool {
+    pub(super) fn is_pdb_defined_in_workload_table(&self, app: AppId, budget: &PdbSpec) -> bool {
         budget.apps == [app] && budget.name == self.app(app).name
     }
 
@@ -154,13 +156,13 @@ impl ScenarioIndex<'_> {
             Some(UnhealthyEviction::AlwaysAllow) => "{ max_unavailable = 1, unhealthy_pod_eviction = \"AlwaysAllow\" }",
             Some(UnhealthyEviction::IfHealthyBudget) | None => "{ max_unavailable = 1 }",
         };
-        self.workload_change(app, change::PDB_SETTING, value, summary)
+        self.workload_setting_change(app, change::PDB_SETTING, value, summary)
     }
 
     /// Limits each `[[budget]]` that selects the workload to one eviction at a time.
     pub(super) fn shared_pdb_limit_changes(&self, app: AppId) -> Vec<SettingChange> {
         let spec = &self.scenario.spec;
-        let shared = self.pdbs(app).iter().filter(|budget| !self.is_inline_workload_pdb(app, budget));
+        let shared = self.pdbs(app).iter().filter(|budget| !self.is_pdb_defined_in_workload_table(app, budget));
         let limit = |budget: &&PdbSpec| {
             let summary = format!("maxUnavailable: 1 in PodDisruptionBudget {}", budget.name);
             change::SHARED_PDB_SETTING.change_to(&format!("budget.{}", budget.name), 1, summary)
@@ -171,15 +173,15 @@ impl ScenarioIndex<'_> {
 
     pub(super) fn blocking_pdb_remedy(&self, app: AppId) -> Remedy {
         if !self.pdbs(app).iter().all(|budget| self.scenario.spec.pdb_has_expected_pod_count(budget)) {
-            return Remedy::manual(
+            return Remedy::with_only_manual_steps(
                 "set minAvailable to an integer below the number of pods. maxUnavailable and percentages do not work \
                  for bare pods, Jobs or DaemonSets, which have no scale subresource",
             );
         }
-        Remedy::manual("add a replica, or set maxUnavailable: 1 in the PodDisruptionBudget")
-            .with_standard_changes(self.replicas_and_pdb_changes(app))
-            .with_standard_changes(self.shared_pdb_limit_changes(app))
-            .with_standard_changes(self.missing_safeguard_changes(app))
+        Remedy::with_only_manual_steps("add a replica, or set maxUnavailable: 1 in the PodDisruptionBudget")
+            .with_best_practice_changes(self.replicas_and_pdb_changes(app))
+            .with_best_practice_changes(self.shared_pdb_limit_changes(app))
+            .with_best_practice_changes(self.missing_safeguard_changes(app))
     }
 
     pub(super) fn one_more_replica_changes(&self, app: AppId) -> Vec<SettingChange> {
@@ -191,7 +193,7 @@ impl ScenarioIndex<'_> {
         if !self.can_add_replica(app) {
             return Vec::new();
         }
-        let set = |setting, value: u32, summary: String| self.workload_change(app, setting, value, summary);
+        let set = |setting, value: u32, summary: String| self.workload_setting_change(app, setting, value, summary);
         let count = set(change::REPLICAS_SETTING, replicas.max(spec.replicas), format!("{replicas} replicas"));
         let Some(hpa) = spec.hpa else { return vec![count] };
         let min = set(change::HPA_MIN_SETTING, replicas, format!("minReplicas: {replicas} in the autoscaler"));
@@ -202,22 +204,24 @@ impl ScenarioIndex<'_> {
 
     pub(super) fn readiness_probe_change(&self, app: AppId) -> Option<SettingChange> {
         let lacks_probe = self.app(app).readiness.is_none();
-        lacks_probe.then(|| self.workload_change(app, change::READINESS_PROBE_SETTING, "{}", "a readiness probe"))
+        lacks_probe
+            .then(|| self.workload_setting_change(app, change::READINESS_PROBE_SETTING, "{}", "a readiness probe"))
     }
 
     pub(super) fn node_spread_change(&self, app: AppId) -> Option<SettingChange> {
         let spec = self.app(app);
         let is_spread = matches!(spec.spread, Spread::OnePerHost | Spread::Hosts(_));
-        (!is_spread && !spec.is_daemon())
-            .then(|| self.workload_change(app, change::TOPOLOGY_SPREAD_SETTING, "\"hosts\"", "spreading across nodes"))
+        (!is_spread && !spec.is_daemon()).then(|| {
+            self.workload_setting_change(app, change::TOPOLOGY_SPREAD_SETTING, "\"hosts\"", "spreading across nodes")
+        })
     }
 
     /// How long a terminating pod must keep serving, in seconds and rounded up to a multiple of 5.
     fn needed_pre_stop_s(&self, app: AppId) -> u64 {
         let delay = self.app(app).balancer.as_ref().map_or(Span::ZERO, |balancer| match balancer.policy {
-            _ if balancer.to_pods => worst_case_span(&balancer.deregistration),
+            _ if balancer.to_pods => worst_case_duration(&balancer.deregistration),
             ExternalPolicy::Local => {
-                balancer.interval * u64::from(balancer.unhealthy) + worst_case_span(&balancer.propagation)
+                balancer.interval * u64::from(balancer.unhealthy) + worst_case_duration(&balancer.propagation)
             }
             ExternalPolicy::Cluster => Span::ZERO,
         });
@@ -230,8 +234,10 @@ impl ScenarioIndex<'_> {
         let spec = self.app(app);
         let (old, grace) = (seconds_rounded_up(spec.pre_stop), seconds_rounded_up(spec.grace));
         let new = seconds.max(old);
-        let needed_grace =
-            new + grace.saturating_sub(old).clamp(*SHUTDOWN_TIME_RANGE_S.start(), *SHUTDOWN_TIME_RANGE_S.end());
+        let needed_grace = new
+            + grace
+                .saturating_sub(old)
+                .clamp(*PRE_STOP_END_TO_SIGKILL_RANGE_S.start(), *PRE_STOP_END_TO_SIGKILL_RANGE_S.end());
 
         let mut changes = Vec::new();
         // If the sidecar stops before the application, `spec.pre_stop` holds the sidecar's hook, so the application's
@@ -242,7 +248,7 @@ impl ScenarioIndex<'_> {
         if self.has_regular_sidecar(app) && (new > old || spec.sidecar_goes_first) {
             changes.push(match self.scenario.spec.control_plane.from.at_least(1, 29) {
                 // Native sidecar containers are enabled by default from Kubernetes 1.29. Source: KEP-753.
-                true => self.workload_change(app, change::NATIVE_SIDECAR_SETTING, true, "a native sidecar"),
+                true => self.workload_setting_change(app, change::NATIVE_SIDECAR_SETTING, true, "a native sidecar"),
                 false => {
                     self.duration_change(app, change::SIDECAR_PRE_STOP_SETTING, new, "preStop sleep in the sidecar")
                 }
@@ -264,41 +270,46 @@ impl ScenarioIndex<'_> {
     }
 
     /// The remedy for a pod that stops while it still gets traffic.
-    pub(super) fn early_exit_remedy(&self, app: AppId) -> Remedy {
+    pub(super) fn pod_exits_while_serving_remedy(&self, app: AppId) -> Remedy {
         let doubled =
             (seconds_rounded_up(self.app(app).pre_stop) * 2).next_multiple_of(5).min(MAX_TRIED_PRE_STOP_SLEEP_S);
         let safeguards = self.missing_safeguard_changes(app);
-        Remedy::manual("keep terminating pods serving until kube-proxy and load balancers stop routing to them")
-            .with_standard_changes(self.replicas_and_pdb_changes(app).into_iter().filter(|_| !safeguards.is_empty()))
-            .with_standard_changes(self.pre_stop_changes(app, self.needed_pre_stop_s(app)))
-            .with_standard_changes(safeguards)
-            .with_alternative(self.connection_draining_change(app))
-            .with_alternative(self.pre_stop_changes(app, doubled))
-            .with_alternative(self.cluster_traffic_policy_change(app))
-            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::PostDrainDelay))
-            .with_alternative(self.graceful_shutdown_change(app))
+        Remedy::with_only_manual_steps(
+            "keep terminating pods serving until kube-proxy and load balancers stop routing to them",
+        )
+        .with_best_practice_changes(self.replicas_and_pdb_changes(app).into_iter().filter(|_| !safeguards.is_empty()))
+        .with_best_practice_changes(self.pre_stop_changes(app, self.needed_pre_stop_s(app)))
+        .with_best_practice_changes(safeguards)
+        .with_alternative(self.connection_draining_change(app))
+        .with_alternative(self.pre_stop_changes(app, doubled))
+        .with_alternative(self.cluster_traffic_policy_change(app))
+        .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::PostDrainDelay))
+        .with_alternative(self.graceful_shutdown_change(app))
     }
 
     /// The remedy for a pod that cuts requests or keep-alive connections when it stops.
     pub(super) fn cut_connections_remedy(&self, app: AppId) -> Remedy {
         let spec = self.app(app);
-        let grace = seconds_rounded_up(spec.pre_stop + worst_case_span(&spec.latency)) + SHUTDOWN_TIME_RANGE_S.end();
+        let grace = seconds_rounded_up(spec.pre_stop + worst_case_duration(&spec.latency))
+            + PRE_STOP_END_TO_SIGKILL_RANGE_S.end();
         let longer = self.duration_change(app, change::GRACE_PERIOD_SETTING, grace, "grace period");
-        Remedy::manual("make clients reconnect and retry, because a terminating pod must close its connections")
-            .with_standard_changes(self.missing_safeguard_changes(app))
-            .with_alternative(self.connection_draining_change(app))
-            .with_alternative(self.graceful_shutdown_change(app))
-            .with_alternative((Span::secs(grace) > spec.grace).then_some(longer))
+        Remedy::with_only_manual_steps(
+            "make clients reconnect and retry, because a terminating pod must close its connections",
+        )
+        .with_best_practice_changes(self.missing_safeguard_changes(app))
+        .with_alternative(self.connection_draining_change(app))
+        .with_alternative(self.graceful_shutdown_change(app))
+        .with_alternative((Span::secs(grace) > spec.grace).then_some(longer))
     }
 
     pub(crate) fn graceful_shutdown_change(&self, app: AppId) -> Option<SettingChange> {
         let summary = "a graceful shutdown on SIGTERM (a change to the application)";
         (self.app(app).on_sigterm != OnSigterm::Drain)
-            .then(|| self.workload_change(app, change::SIGTERM_HANDLING_SETTING, "\"drain\"", summary))
+            .then(|| self.workload_setting_change(app, change::SIGTERM_HANDLING_SETTING, "\"drain\"", summary))
     }
 
     /// The remedy for requests that are routed through a node which has stopped, or to a DaemonSet pod on that node.
-    pub(super) fn transit_node_failure_remedy(&self, app: AppId, cause: Cause) -> Remedy {
+    pub(super) fn requests_via_stopped_node_remedy(&self, app: AppId, cause: Cause) -> Remedy {
         let manual = match self.app(app).balancer {
             _ if cause == Cause::DaemonSetPod => {
                 "run the server as a Deployment, or remove each node from its load balancers before it stops"
@@ -311,34 +322,41 @@ impl ScenarioIndex<'_> {
         };
         let needs_pre_stop = self.has_local_traffic_policy(app) && cause != Cause::DaemonSetPod;
         let pre_stop = needs_pre_stop.then(|| self.pre_stop_changes(app, self.needed_pre_stop_s(app)));
-        Remedy::manual(manual)
-            .with_standard_changes(pre_stop.unwrap_or_default())
+        Remedy::with_only_manual_steps(manual)
+            .with_best_practice_changes(pre_stop.unwrap_or_default())
             .with_alternative(self.connection_draining_change(app))
             .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::PostDrainDelay))
             .with_alternative(self.cluster_traffic_policy_change(app))
     }
 
     /// The remedy for a load balancer that runs out of healthy targets.
-    pub(super) fn no_targets_remedy(&self, app: AppId) -> Remedy {
+    pub(super) fn no_healthy_lb_targets_remedy(&self, app: AppId) -> Remedy {
         let lacks_gate = self.app(app).balancer.as_ref().is_some_and(|it| it.to_pods && !it.readiness_gate);
-        let gate = self.workload_change(app, change::READINESS_GATE_SETTING, true, "a pod readiness gate");
-        Remedy::manual("replace fewer nodes at a time, and wait until the load balancer reports the new ones healthy")
-            .with_standard_changes(self.missing_safeguard_changes(app))
-            .with_standard_changes(lacks_gate.then_some(gate))
-            .with_alternative(self.cluster_traffic_policy_change(app))
-            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
-            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::PostDrainDelay))
+        let gate = self.workload_setting_change(app, change::READINESS_GATE_SETTING, true, "a pod readiness gate");
+        Remedy::with_only_manual_steps(
+            "replace fewer nodes at a time, and wait until the load balancer reports the new ones healthy",
+        )
+        .with_best_practice_changes(self.missing_safeguard_changes(app))
+        .with_best_practice_changes(lacks_gate.then_some(gate))
+        .with_alternative(self.cluster_traffic_policy_change(app))
+        .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
+        .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::PostDrainDelay))
     }
 
     fn connection_draining_change(&self, app: AppId) -> Option<SettingChange> {
         self.app(app).balancer.as_ref()?.draining.filter(|timeout| *timeout < Span::secs(LB_DRAINING_TIMEOUT_S))?;
         let summary = format!("{LB_DRAINING_TIMEOUT_S} s of connection draining on the load balancer");
         let value = format!("\"{LB_DRAINING_TIMEOUT_S}s\"");
-        Some(self.workload_change(app, change::CONNECTION_DRAINING_SETTING, value, summary))
+        Some(self.workload_setting_change(app, change::CONNECTION_DRAINING_SETTING, value, summary))
     }
 
     pub(super) fn cluster_traffic_policy_change(&self, app: AppId) -> Option<SettingChange> {
         self.app(app).balancer.as_ref().filter(|it| it.policy == ExternalPolicy::Local && !it.to_pods)?;
-        Some(self.workload_change(app, change::TRAFFIC_POLICY_SETTING, "\"Cluster\"", "externalTrafficPolicy: Cluster"))
+        Some(self.workload_setting_change(
+            app,
+            change::TRAFFIC_POLICY_SETTING,
+            "\"Cluster\"",
+            "externalTrafficPolicy: Cluster",
+        ))
     }
 }

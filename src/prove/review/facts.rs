@@ -3,7 +3,7 @@
 use super::wording::workload_name_prefix;
 use crate::config::printed::printed_key;
 use crate::scenario::Scenario;
-use crate::scenario::assumed::AssumptionTopic;
+use crate::scenario::assumed::AssumedValueKind;
 use crate::sim::caveats::Assumption;
 use crate::world::ids::AppId;
 use crate::world::spec::ClientPlacement;
@@ -11,41 +11,41 @@ use crate::world::spec::ClientPlacement;
 /// The lines that the user can put in a `--facts` file to replace `assumption` for its first affected workload. `None`
 /// if a facts file cannot state this kind of value, or if the workload was not imported from manifests.
 pub(super) fn example_facts_file_lines(scenario: &Scenario, assumption: &Assumption) -> Option<String> {
-    let topic = AssumptionTopic::ALL.into_iter().find(|topic| topic.id() == assumption.id)?;
+    let topic = AssumedValueKind::ALL.into_iter().find(|topic| topic.id() == assumption.id)?;
     let comment = match topic {
-        AssumptionTopic::PreStop => "how long the hook really takes",
-        AssumptionTopic::Sigterm => "exit, close-idle, drain or ignore",
-        AssumptionTopic::StartUp => "the real time until a new pod serves",
-        AssumptionTopic::KeepAlive => "or \"keep-alive\"",
-        AssumptionTopic::RequestRate => "the real requests per second",
-        AssumptionTopic::Replication(_) => "the real value",
-        AssumptionTopic::Strategy
-        | AssumptionTopic::NodeCount
-        | AssumptionTopic::NodeSize
-        | AssumptionTopic::LoadBalancer
-        | AssumptionTopic::Lameduck => return None,
+        AssumedValueKind::PreStop => "how long the hook really takes",
+        AssumedValueKind::Sigterm => "exit, close-idle, drain or ignore",
+        AssumedValueKind::StartUp => "the real time until a new pod serves",
+        AssumedValueKind::KeepAlive => "or \"keep-alive\"",
+        AssumedValueKind::RequestRate => "the real requests per second",
+        AssumedValueKind::Replication(_) => "the real value",
+        AssumedValueKind::Strategy
+        | AssumedValueKind::NodeCount
+        | AssumedValueKind::NodeSize
+        | AssumedValueKind::LoadBalancer
+        | AssumedValueKind::Lameduck => return None,
     };
     let key = topic.scenario_keys().first()?;
     // The assumed start-up time is a range, but a facts file takes one duration. Show the range's upper end, 2 s.
-    let value = if topic == AssumptionTopic::StartUp { "\"2s\"" } else { assumption.values.get(key)?.as_str() };
+    let value = if topic == AssumedValueKind::StartUp { "\"2s\"" } else { assumption.values.get(key)?.as_str() };
     let is_affected = |subject: &&String| assumption.affected.iter().any(|name| name == workload_name_prefix(subject));
     let subject = assumption.of.iter().find(is_affected).or(assumption.of.first())?;
     let app = scenario.spec.apps.ids().find(|app| scenario.spec.apps[*app].name == workload_name_prefix(subject))?;
     let mut header = format!("workload.{}", workload_key_in_facts_file(scenario, app)?);
     // In a `--facts` file, a request rate belongs to the calling workload, and all other values to the called one.
     if let Some(caller) =
-        workload_hosting_clients(scenario, app, subject).filter(|_| topic == AssumptionTopic::RequestRate)
+        calling_workload_of_client_group(scenario, app, subject).filter(|_| topic == AssumedValueKind::RequestRate)
     {
         header += &format!(".callers.{}", workload_key_in_facts_file(scenario, caller)?);
     }
-    if let AssumptionTopic::Replication(_) = topic {
+    if let AssumedValueKind::Replication(_) = topic {
         header += ".replication";
     }
     Some(format!("[{header}]\n{key} = {value}  # {comment}"))
 }
 
 /// The workload that sends requests to `app` for the client group `subject` (`WORKLOAD/GROUP`), if there is one.
-fn workload_hosting_clients(scenario: &Scenario, app: AppId, subject: &str) -> Option<AppId> {
+fn calling_workload_of_client_group(scenario: &Scenario, app: AppId, subject: &str) -> Option<AppId> {
     let (_, name) = subject.split_once('/')?;
     let group = scenario.spec.groups.iter().find(|group| group.app == app && group.name == name)?;
     let ClientPlacement::App(caller) = group.place else { return None };

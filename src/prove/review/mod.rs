@@ -18,7 +18,7 @@ use std::sync::atomic::AtomicBool;
 use crate::base::{Collect, Span};
 use crate::observe::trace::Trace;
 use crate::scenario::Scenario;
-use crate::scenario::assumed::{AssumedValuesEntry, AssumptionTopic};
+use crate::scenario::assumed::{AssumedValueKind, AssumedValuesEntry};
 use crate::sim::caveats::{Assumption, Caveats, Coverage};
 use crate::sim::outcome::{Reason, Verdict};
 use crate::sim::{self, FinishedRun, Outcome, OutcomeDetailLevel, RunError, RunOptions};
@@ -26,17 +26,17 @@ use crate::world::messages::fact::Fact;
 
 /// The kinds of assumed value that describe the infrastructure. A failing scenario is retried with more favorable
 /// values for them.
-const INFRASTRUCTURE_TOPICS: [AssumptionTopic; 3] =
-    [AssumptionTopic::LoadBalancer, AssumptionTopic::NodeSize, AssumptionTopic::NodeCount];
+const INFRASTRUCTURE_ASSUMPTION_TOPICS: [AssumedValueKind; 3] =
+    [AssumedValueKind::LoadBalancer, AssumedValueKind::NodeSize, AssumedValueKind::NodeCount];
 /// A violation is blamed on the assumed node capacity or load balancer only if this many seeds pass with more favorable
 /// values. A single pass could be due to different timing.
-const CONFIRMATION_SEEDS: u64 = 3;
+const PASSING_SEEDS_TO_BLAME_ASSUMPTION: u64 = 3;
 /// A pod unscheduled for longer than this is taken to fit on no node. An estimate above a scheduler failover.
 const MAX_NORMAL_POD_PENDING_TIME: Span = Span::secs(30);
 /// The progress label while more favorable infrastructure is tested in place of the assumed infrastructure.
 const FAVORABLE_INFRA_PROGRESS_LABEL: &str = "testing the assumed infrastructure";
 /// The progress label while a scenario's assumed values are replaced by worse ones to test the verdict.
-const WORSE_VALUES_PROGRESS_LABEL: &str = "testing the assumptions";
+const WORSE_ASSUMPTIONS_PROGRESS_LABEL: &str = "testing the assumptions";
 
 /// Runs one seed like [`sim::run`], and adjusts the verdict for the manifest contents that could not be simulated and
 /// for the values that were assumed.
@@ -81,7 +81,7 @@ pub fn run_with_progress(
 
 /// A copy of the scenario in which these kinds of assumed value, such as SIGTERM handling, are replaced by plausible
 /// worse ones. `None` if there is no worse value.
-pub(super) fn with_worse_assumptions(scenario: &Scenario, topics: &[AssumptionTopic]) -> Option<Scenario> {
+pub(super) fn with_worse_assumptions(scenario: &Scenario, topics: &[AssumedValueKind]) -> Option<Scenario> {
     topics.iter().fold(None, |so_far: Option<Scenario>, topic| {
         let worse = variants::with_worse_assumed_values(so_far.as_ref().unwrap_or(scenario), *topic);
         worse.and_then(|variant| variant.scenario.ok()).or(so_far)
@@ -112,13 +112,13 @@ pub(super) struct AssumptionReview {
 
 /// A violation that disappears with more favorable values for some assumptions (`topics`), such as the node count.
 struct ViolationDueToAssumption {
-    topics: Vec<AssumptionTopic>,
+    topics: Vec<AssumedValueKind>,
     /// The run with the assumed values, and the objects that get more favorable values.
-    failing_run: SensitivityRun,
+    failing_run: RunWithAlteredAssumptions,
 }
 
 /// A run in which some of the scenario's assumed values are replaced, to test whether the verdict depends on them.
-struct SensitivityRun {
+struct RunWithAlteredAssumptions {
     /// The workloads, client groups or node pools whose assumed values were replaced.
     changed_objects: BTreeSet<String>,
     /// The run's outcome, or `None` if the values could not be simulated.
@@ -134,10 +134,11 @@ impl AssumptionReview {
     /// Checks on one seed whether assumed infrastructure alone causes a violation. Simulates nothing unless the
     /// scenario assumes infrastructure.
     pub(super) fn new(scenario: &Scenario, seed: u64, stop: Option<&AtomicBool>) -> Result<AssumptionReview, RunError> {
-        let first = match scenario.assumed.iter().any(|assumed| INFRASTRUCTURE_TOPICS.contains(&assumed.topic)) {
-            true => run_if_simulable(scenario, seed, RunOptions { stop, ..RunOptions::default() })?,
-            false => None,
-        };
+        let first =
+            match scenario.assumed.iter().any(|assumed| INFRASTRUCTURE_ASSUMPTION_TOPICS.contains(&assumed.topic)) {
+                true => run_if_simulable(scenario, seed, RunOptions { stop, ..RunOptions::default() })?,
+                false => None,
+            };
         first.map_or(Ok(AssumptionReview::keeping_assumed_values(seed)), |first| {
             AssumptionReview::from_run(scenario, &first, ProgressAndCancellation::new(stop, &|_, _, _| {}))
         })
@@ -156,13 +157,14 @@ impl AssumptionReview {
         };
         let together = (suspects.len() > 1).then_some(suspects.as_slice());
         for topics in suspects.chunks(1).chain(together) {
-            let Some(variants::ModifiedScenario { scenario: Ok(favorable), changed_objects: changed }) =
+            let Some(variants::ScenarioWithAlteredAssumptions { scenario: Ok(favorable), changed_objects: changed }) =
                 variants::with_favorable_assumed_values(scenario, topics)
             else {
                 continue;
             };
-            if passes_confirmation_seeds(&favorable, seed, monitor)? {
-                let failing_run = SensitivityRun { changed_objects: changed, outcome: Some(first_run.outcome.clone()) };
+            if passes_on_all_confirmation_seeds(&favorable, seed, monitor)? {
+                let failing_run =
+                    RunWithAlteredAssumptions { changed_objects: changed, outcome: Some(first_run.outcome.clone()) };
                 let blamed_assumption = Some(ViolationDueToAssumption { topics: topics.to_vec(), failing_run });
                 return Ok(AssumptionReview { seed, blamed_assumption });
             }
@@ -201,8 +203,9 @@ impl AssumptionReview {
             if let Some(ViolationDueToAssumption { failing_run, .. }) = blamed {
                 assumptions.extend(entries.iter().map(|it| failing_run.describe_tested_assumption(scenario, it, true)));
             } else if simulated_verdict == Verdict::Holds {
-                (monitor.report_progress)(WORSE_VALUES_PROGRESS_LABEL, done, total);
-                let worse_run = SensitivityRun::with_worse_values(scenario, topic, self.seed, monitor.run_options)?;
+                (monitor.report_progress)(WORSE_ASSUMPTIONS_PROGRESS_LABEL, done, total);
+                let worse_run =
+                    RunWithAlteredAssumptions::with_worse_values(scenario, topic, self.seed, monitor.run_options)?;
                 assumptions.extend(entries.iter().map(|it| worse_run.describe_tested_assumption(scenario, it, false)));
             } else {
                 assumptions.extend(entries.iter().map(untested_assumption));
@@ -217,21 +220,24 @@ impl AssumptionReview {
     }
 }
 
-impl SensitivityRun {
+impl RunWithAlteredAssumptions {
     fn with_worse_values(
         scenario: &Scenario,
-        topic: AssumptionTopic,
+        topic: AssumedValueKind,
         seed: u64,
         run_options: RunOptions<'_>,
-    ) -> Result<SensitivityRun, RunError> {
+    ) -> Result<RunWithAlteredAssumptions, RunError> {
         let Some(worse) = variants::with_worse_assumed_values(scenario, topic) else {
-            return Ok(SensitivityRun { changed_objects: BTreeSet::new(), outcome: None });
+            return Ok(RunWithAlteredAssumptions { changed_objects: BTreeSet::new(), outcome: None });
         };
         let finished = match &worse.scenario {
             Ok(scenario) => run_if_simulable(scenario, seed, run_options)?,
             Err(_) => None,
         };
-        Ok(SensitivityRun { changed_objects: worse.changed_objects, outcome: finished.map(|run| run.outcome) })
+        Ok(RunWithAlteredAssumptions {
+            changed_objects: worse.changed_objects,
+            outcome: finished.map(|run| run.outcome),
+        })
     }
 
     /// Describes an assumed value, and whether replacing it in this run changed the verdict. If some of the changed
@@ -247,7 +253,7 @@ impl SensitivityRun {
         if subjects.is_empty() {
             return harmless();
         }
-        let condition = wording::describe_tested_condition(scenario, assumed, is_favorable);
+        let condition = wording::describe_assumption_test_conditions(scenario, assumed, is_favorable);
         let outcome = match &self.outcome {
             Some(outcome) if outcome.verdict == Verdict::Holds => return harmless(),
             Some(outcome) => outcome,
@@ -260,7 +266,7 @@ impl SensitivityRun {
         let mut affected = at_risk.map(|(name, _)| name.as_str()).collect_set();
         let is_per_workload = !matches!(
             assumed.topic,
-            AssumptionTopic::Strategy | AssumptionTopic::NodeCount | AssumptionTopic::NodeSize
+            AssumedValueKind::Strategy | AssumedValueKind::NodeCount | AssumedValueKind::NodeSize
         );
         let suffers = |subject: &String| affected.contains(wording::workload_name_prefix(subject));
         if is_per_workload && self.changed_objects.iter().any(suffers) {
@@ -309,13 +315,13 @@ fn run_if_simulable(
     }
 }
 
-fn passes_confirmation_seeds(
+fn passes_on_all_confirmation_seeds(
     scenario: &Scenario,
     first_seed: u64,
     monitor: ProgressAndCancellation<'_>,
 ) -> Result<bool, RunError> {
-    for done in 0..CONFIRMATION_SEEDS {
-        (monitor.report_progress)(FAVORABLE_INFRA_PROGRESS_LABEL, done, CONFIRMATION_SEEDS);
+    for done in 0..PASSING_SEEDS_TO_BLAME_ASSUMPTION {
+        (monitor.report_progress)(FAVORABLE_INFRA_PROGRESS_LABEL, done, PASSING_SEEDS_TO_BLAME_ASSUMPTION);
         let finished = run_if_simulable(scenario, first_seed.wrapping_add(done), monitor.run_options)?;
         if finished.is_none_or(|finished| finished.outcome.verdict != Verdict::Holds) {
             return Ok(false);
@@ -331,17 +337,17 @@ fn assumptions_suspected_in_failure(
     scenario: &Scenario,
     run: &FinishedRun,
     stop: Option<&AtomicBool>,
-) -> Result<Vec<AssumptionTopic>, RunError> {
-    let mut suspects = INFRASTRUCTURE_TOPICS.to_vec();
+) -> Result<Vec<AssumedValueKind>, RunError> {
+    let mut suspects = INFRASTRUCTURE_ASSUMPTION_TOPICS.to_vec();
     suspects.retain(|topic| scenario.assumed.iter().any(|assumed| assumed.topic == *topic));
-    if suspects.iter().any(|topic| *topic != AssumptionTopic::LoadBalancer) {
+    if suspects.iter().any(|topic| *topic != AssumedValueKind::LoadBalancer) {
         let lacked_nodes = match &run.trace {
             Some(trace) => had_pending_pod(trace),
             None => run_if_simulable(scenario, run.outcome.seed, RunOptions { trace: true, stop, progress: None })?
                 .and_then(|traced| traced.trace)
                 .is_some_and(|trace| had_pending_pod(&trace)),
         };
-        suspects.retain(|topic| lacked_nodes || *topic == AssumptionTopic::LoadBalancer);
+        suspects.retain(|topic| lacked_nodes || *topic == AssumedValueKind::LoadBalancer);
     }
     Ok(suspects)
 }

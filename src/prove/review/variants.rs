@@ -7,7 +7,7 @@ use crate::config::{Table, Value, ValueKind};
 use crate::engine::Dist;
 use crate::prove::edit;
 use crate::prove::remedies::ScenarioIndex;
-use crate::scenario::assumed::{AssumptionTopic, ReplicationTopic};
+use crate::scenario::assumed::{AssumedReplicationValueKind, AssumedValueKind};
 use crate::scenario::{self, Scenario, ScenarioError};
 use crate::world::spec::{AppSpec, ExternalPolicy, ReplicatedApp, worst_case_time};
 
@@ -36,14 +36,14 @@ const PRE_STOP_TO_OUTLAST_HEALTH_CHECKS: Span = Span::secs(40);
 const GENERIC_LOAD_BALANCER_PRESET: &str = "generic";
 
 /// A scenario with other values in place of the assumed ones.
-pub(super) struct ModifiedScenario {
+pub(super) struct ScenarioWithAlteredAssumptions {
     pub(super) scenario: Result<Scenario, ScenarioError>,
     /// The workloads, client groups or node pools whose assumed values were replaced.
     pub(super) changed_objects: BTreeSet<String>,
 }
 
 /// The alternative upgrade strategy to test when `strategy` was only assumed.
-pub(super) fn alternative_strategy(strategy: &str) -> &'static str {
+pub(super) fn alternative_to_assumed_strategy(strategy: &str) -> &'static str {
     match strategy {
         "eks-managed" => "eks-managed-minimal",
         "eks-auto" | "eksctl" | "karpenter-drift" => "eks-managed",
@@ -57,43 +57,46 @@ pub(super) fn alternative_strategy(strategy: &str) -> &'static str {
 
 /// A copy of the scenario in which one kind of assumed value, such as the start-up time, is replaced by a plausible
 /// worse one. `None` if there is no worse value.
-pub(super) fn with_worse_assumed_values(scenario: &Scenario, topic: AssumptionTopic) -> Option<ModifiedScenario> {
+pub(super) fn with_worse_assumed_values(
+    scenario: &Scenario,
+    topic: AssumedValueKind,
+) -> Option<ScenarioWithAlteredAssumptions> {
     let apps = scenario.spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect_map();
     let index = ScenarioIndex::new(scenario);
     // A cluster whose size was assumed is two thirds full, so removing a third of its capacity leaves none spare.
     let full = |capacity: i64| capacity - capacity / 3;
     modify_tables_with_assumptions(scenario, &[topic], |topic, name, table| match topic {
-        AssumptionTopic::Strategy => {
+        AssumedValueKind::Strategy => {
             table.entries.retain(|(key, _)| matches!(key.name.as_str(), "hops" | "hop_nodes"));
-            set_string_if_different(table, "name", alternative_strategy(scenario.strategy.name()))
+            set_string_if_different(table, "name", alternative_to_assumed_strategy(scenario.strategy.name()))
         }
-        AssumptionTopic::NodeCount | AssumptionTopic::NodeSize => map_assumed_integer_values(table, topic, full),
-        AssumptionTopic::LoadBalancer
+        AssumedValueKind::NodeCount | AssumedValueKind::NodeSize => map_assumed_integer_values(table, topic, full),
+        AssumedValueKind::LoadBalancer
             if apps.get(name).is_some_and(|app| can_stop_before_lb_notices(&scenario.spec.apps[*app])) =>
         {
             set_string_if_different(table, "preset", LB_PRESET_WITH_SLOWEST_HEALTH_CHECK)
         }
-        AssumptionTopic::LoadBalancer => {
+        AssumedValueKind::LoadBalancer => {
             set_string_if_different(table, "preset", LB_PRESET_WITHOUT_CONNECTION_DRAINING)
         }
-        AssumptionTopic::PreStop => set_string_if_different(table, "pre_stop", "0s"),
-        AssumptionTopic::Lameduck => set_string_if_different(table, "lameduck", "0s"),
-        AssumptionTopic::Sigterm => set_string_if_different(table, "on_sigterm", "exit"),
-        AssumptionTopic::StartUp => {
+        AssumedValueKind::PreStop => set_string_if_different(table, "pre_stop", "0s"),
+        AssumedValueKind::Lameduck => set_string_if_different(table, "lameduck", "0s"),
+        AssumedValueKind::Sigterm => set_string_if_different(table, "on_sigterm", "exit"),
+        AssumedValueKind::StartUp => {
             let slowest = apps
                 .get(name)
                 .map(|app| index.slowest_start_up_to_test(*app))
                 .filter(|time| *time > DEFAULT_START_UP_TIME_MAX);
             slowest.is_some_and(|time| set_string_if_different(table, "start_up", &time.to_string()))
         }
-        AssumptionTopic::KeepAlive => {
+        AssumedValueKind::KeepAlive => {
             edit::set_key(table, "idempotent", Value { kind: ValueKind::Bool(false), ..edit::integer_value(0) });
             set_string_if_different(table, "connections", "kept-alive")
         }
-        AssumptionTopic::RequestRate => {
+        AssumedValueKind::RequestRate => {
             map_assumed_integer_values(table, topic, |rps| rps.saturating_mul(WORST_CASE_REQUEST_RATE_FACTOR))
         }
-        AssumptionTopic::Replication(topic) => {
+        AssumedValueKind::Replication(topic) => {
             let application = apps.get(name).and_then(|app| index.replicated_application(*app));
             application.is_some_and(|application| worsen_replication_setting(table, topic, application))
         }
@@ -101,35 +104,41 @@ pub(super) fn with_worse_assumed_values(scenario: &Scenario, topic: AssumptionTo
 }
 
 /// Replaces one assumed value in an application's `replication` table by a worse one. Returns whether it changed.
-fn worsen_replication_setting(table: &mut Table, topic: ReplicationTopic, application: &ReplicatedApp) -> bool {
+fn worsen_replication_setting(
+    table: &mut Table,
+    topic: AssumedReplicationValueKind,
+    application: &ReplicatedApp,
+) -> bool {
     let slower =
         |time: &Dist| (worst_case_time(time) * WORST_CASE_REPLICATION_TIME_FACTOR).max(MIN_SLOW_REPLICATION_TIME);
     let time = match (topic, &application.leader) {
-        (ReplicationTopic::DataCopies, _) => {
-            return map_assumed_integer_values(table, AssumptionTopic::Replication(topic), |copies| {
+        (AssumedReplicationValueKind::DataCopies, _) => {
+            return map_assumed_integer_values(table, AssumedValueKind::Replication(topic), |copies| {
                 copies - i64::from(copies > 1)
             });
         }
-        (ReplicationTopic::ClientRetry, _) => Span::ZERO,
-        (ReplicationTopic::CatchUpTime, _) => slower(&application.catch_up_time),
-        (ReplicationTopic::SwitchoverTime, Some(leader)) => slower(&leader.switchover_time),
-        (ReplicationTopic::FailoverTime, Some(leader)) => slower(&leader.failover_time),
-        (ReplicationTopic::SwitchoverTime | ReplicationTopic::FailoverTime, None) => return false,
+        (AssumedReplicationValueKind::ClientRetry, _) => Span::ZERO,
+        (AssumedReplicationValueKind::CatchUpTime, _) => slower(&application.catch_up_time),
+        (AssumedReplicationValueKind::SwitchoverTime, Some(leader)) => slower(&leader.switchover_time),
+        (AssumedReplicationValueKind::FailoverTime, Some(leader)) => slower(&leader.failover_time),
+        (AssumedReplicationValueKind::SwitchoverTime | AssumedReplicationValueKind::FailoverTime, None) => {
+            return false;
+        }
     };
-    set_string_if_different(table, topic.id_keys_and_noun().keys[0], &time.to_string())
+    set_string_if_different(table, topic.names_and_description().keys[0], &time.to_string())
 }
 
 /// A copy of the scenario with more node capacity, or with connection draining, in place of the assumed values that
 /// `topics` selects. `None` if nothing can be replaced.
 pub(super) fn with_favorable_assumed_values(
     scenario: &Scenario,
-    topics: &[AssumptionTopic],
-) -> Option<ModifiedScenario> {
+    topics: &[AssumedValueKind],
+) -> Option<ScenarioWithAlteredAssumptions> {
     modify_tables_with_assumptions(scenario, topics, |topic, _, table| match topic {
-        AssumptionTopic::NodeCount | AssumptionTopic::NodeSize => {
+        AssumedValueKind::NodeCount | AssumedValueKind::NodeSize => {
             map_assumed_integer_values(table, topic, |capacity| capacity.saturating_mul(BEST_CASE_NODE_CAPACITY_FACTOR))
         }
-        AssumptionTopic::LoadBalancer => {
+        AssumedValueKind::LoadBalancer => {
             let is_known = ["draining", "on_down"].iter().any(|key| table.get(key).is_some());
             if is_known || has_string_value(table, "preset", GENERIC_LOAD_BALANCER_PRESET) {
                 return false;
@@ -137,14 +146,14 @@ pub(super) fn with_favorable_assumed_values(
             set_string_if_different(table, "on_down", "keep");
             set_string_if_different(table, "draining", AWS_LB_DRAINING_TIMEOUT)
         }
-        AssumptionTopic::Strategy
-        | AssumptionTopic::PreStop
-        | AssumptionTopic::Lameduck
-        | AssumptionTopic::Sigterm
-        | AssumptionTopic::StartUp
-        | AssumptionTopic::KeepAlive
-        | AssumptionTopic::RequestRate
-        | AssumptionTopic::Replication(_) => false,
+        AssumedValueKind::Strategy
+        | AssumedValueKind::PreStop
+        | AssumedValueKind::Lameduck
+        | AssumedValueKind::Sigterm
+        | AssumedValueKind::StartUp
+        | AssumedValueKind::KeepAlive
+        | AssumedValueKind::RequestRate
+        | AssumedValueKind::Replication(_) => false,
     })
 }
 
@@ -153,15 +162,15 @@ pub(super) fn with_favorable_assumed_values(
 /// none. The copy keeps the original's hash, pass criteria and list of assumed values.
 fn modify_tables_with_assumptions(
     scenario: &Scenario,
-    topics: &[AssumptionTopic],
-    change: impl Fn(AssumptionTopic, &str, &mut Table) -> bool,
-) -> Option<ModifiedScenario> {
-    let assumed = |topic: AssumptionTopic| scenario.assumed.iter().filter(move |entry| entry.topic == topic);
+    topics: &[AssumedValueKind],
+    change: impl Fn(AssumedValueKind, &str, &mut Table) -> bool,
+) -> Option<ScenarioWithAlteredAssumptions> {
+    let assumed = |topic: AssumedValueKind| scenario.assumed.iter().filter(move |entry| entry.topic == topic);
     topics.iter().flat_map(|topic| assumed(*topic)).next()?;
     let (mut root, mut changed) = (scenario.table.clone(), BTreeSet::new());
     for &topic in topics {
         let names = assumed(topic).flat_map(|entry| &entry.applies_to).collect_set();
-        for (name, table) in topic.applicable_tables(&mut root) {
+        for (name, table) in topic.tables_that_can_hold_value(&mut root) {
             if names.contains(&name) && change(topic, &name, table) {
                 changed.insert(name);
             }
@@ -175,7 +184,7 @@ fn modify_tables_with_assumptions(
         varied.assumed.clone_from(&scenario.assumed);
         varied
     });
-    Some(ModifiedScenario { scenario: varied, changed_objects: changed })
+    Some(ScenarioWithAlteredAssumptions { scenario: varied, changed_objects: changed })
 }
 
 /// Whether a pod can stop before a load balancer's health checks take its node out of service.
@@ -197,7 +206,7 @@ fn set_string_if_different(table: &mut Table, key: &str, text: &str) -> bool {
 
 /// Applies `transform` to the integers in `table` that hold this kind of assumed value, such as a node's CPU and
 /// memory. Returns whether any value changed.
-fn map_assumed_integer_values(table: &mut Table, topic: AssumptionTopic, transform: impl Fn(i64) -> i64) -> bool {
+fn map_assumed_integer_values(table: &mut Table, topic: AssumedValueKind, transform: impl Fn(i64) -> i64) -> bool {
     let mut differs = false;
     for key in topic.scenario_keys() {
         if let Some(Value { kind: ValueKind::Integer(number), .. }) = table.get_mut(key) {

@@ -184,12 +184,12 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
 
     /// If the time budget has run out, how often it had been checked before that. The sequence of checks is
     /// deterministic, so a verifier that stops at the same check gets the same result.
-    pub(in crate::prove) const fn time_checks_before_timeout(&self) -> Option<u64> {
+    pub(in crate::prove) const fn deadline_poll_count_at_timeout(&self) -> Option<u64> {
         self.timed_out_at_check
     }
 
     /// The threads, progress callback and cancellation flag of this search, for a nested search to use.
-    pub(in crate::prove) const fn work_for_nested_search(&self) -> &ExecOptions<'w> {
+    pub(in crate::prove) const fn exec_options(&self) -> &ExecOptions<'w> {
         self.exec
     }
 
@@ -201,7 +201,7 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         self.exec.stop
     }
 
-    pub(in crate::prove) fn timeout_callback(&self) -> &'w (dyn Fn() -> bool + Sync) {
+    pub(in crate::prove) fn is_out_of_time_callback(&self) -> &'w (dyn Fn() -> bool + Sync) {
         self.exec.over
     }
 

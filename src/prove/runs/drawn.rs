@@ -95,7 +95,7 @@ pub struct RunMetrics {
     pub(in crate::prove) point: HistogramSample,
 }
 
-pub(crate) fn to_seconds(nanos: u64) -> f64 {
+pub(crate) fn nanos_to_seconds(nanos: u64) -> f64 {
     nanos as f64 / 1e9
 }
 

@@ -11,7 +11,7 @@ use crate::base::Collect;
 use crate::prove::ask::{self, ProveOptions};
 use crate::prove::assess::risk::StoredRisk;
 use crate::prove::assess::violations::Violations;
-use crate::prove::explore::screening::{FaultSampleScreening, SEARCH_VERSION_WITH_FAULT_SAMPLE};
+use crate::prove::explore::screening::{SEARCH_VERSION_WITH_FAULT_SAMPLE, SampleFaultsBeforeFullSearch};
 use crate::prove::options::{InjectionCoverage, SearchOptions};
 use crate::prove::proof::search::{self, SearchVersion};
 use crate::prove::proof::stages::{FaultAnalysisDepth, SearchMode};
@@ -134,7 +134,7 @@ pub struct StoredProveOptions {
     pub fail_fast: bool,
     /// The [`SearchVersion`] of the search, which determines the order and length of its runs. It is 4 if the search
     /// began with a sample of single faults.
-    #[serde(default = "first_search_version", skip_serializing_if = "is_first_search_version")]
+    #[serde(default = "default_search_algorithm_version", skip_serializing_if = "is_default_search_algorithm_version")]
     pub course: u32,
     /// The expected faults per hour, if the numbers of faults were weighted by probability.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -145,12 +145,12 @@ pub struct StoredProveOptions {
 }
 
 /// The version of the proof's search algorithm to assume for a stored certificate that records none.
-const fn first_search_version() -> u32 {
+const fn default_search_algorithm_version() -> u32 {
     SearchVersion::First as u32
 }
 
-fn is_first_search_version(version: &u32) -> bool {
-    *version == first_search_version()
+fn is_default_search_algorithm_version(version: &u32) -> bool {
+    *version == default_search_algorithm_version()
 }
 
 /// Why a proof certificate cannot be verified.
@@ -166,7 +166,7 @@ const fn verdict_json_name(verdict: Verdict) -> &'static str {
     }
 }
 
-fn custom_definition_names(custom_catalog: &Extensions) -> Vec<String> {
+fn custom_extension_names(custom_catalog: &Extensions) -> Vec<String> {
     custom_catalog
         .laws()
         .iter()
@@ -196,7 +196,7 @@ pub fn certificate(scenario: &Scenario, ask: &ProveOptions, proof: &Proof) -> Ce
             fail_fast: proof.scope.fail_fast,
             course: if proof.was_screened { SEARCH_VERSION_WITH_FAULT_SAMPLE } else { SearchVersion::NEWEST as u32 },
             faults_per_hour: ask.faults_per_hour,
-            own: custom_definition_names(&scenario.own),
+            own: custom_extension_names(&scenario.own),
         },
         verdict: verdict_json_name(proof.verdict).to_owned(),
         digest: proof.digest.clone(),
@@ -253,7 +253,7 @@ impl Certificate {
         if self.samplers != samplers {
             return Err(version_mismatch("random sampler fingerprint", &samplers, &self.samplers));
         }
-        let known = custom_definition_names(own);
+        let known = custom_extension_names(own);
         if let Some(unknown) = self.asked.own.iter().find(|name| !known.contains(name)) {
             return Err(UnusableCertificate(format!(
                 "the proof certificate uses the custom extension `{unknown}`; verify it with the program that \
@@ -292,12 +292,12 @@ impl Certificate {
     /// The search options with which to repeat the certificate's runs.
     pub fn manner(&self) -> SearchOptions {
         let reach = if self.asked.every_placement { InjectionCoverage::Every } else { InjectionCoverage::Classes };
-        SearchOptions { reach, fail_fast: self.asked.fail_fast || self.must_rerun_until_refuted(), part: None }
+        SearchOptions { reach, fail_fast: self.asked.fail_fast || self.must_rerun_until_failure_found(), part: None }
     }
 
     /// Whether the certificate is from an older simulation model, found a failing run, and then ran out of time. The
     /// current model may need more runs to find a failure, so the repeated search ignores the recorded time limit.
-    fn must_rerun_until_refuted(&self) -> bool {
+    fn must_rerun_until_failure_found(&self) -> bool {
         self.is_of_older_model() && self.over_after.is_some() && self.verdict == verdict_json_name(Verdict::Refuted)
     }
 
@@ -312,9 +312,9 @@ impl Certificate {
         exec: &mut ExecOptions<'_>,
     ) -> Result<Proof, SearchFailure> {
         let screening = if self.asked.course == SEARCH_VERSION_WITH_FAULT_SAMPLE {
-            FaultSampleScreening::Allowed
+            SampleFaultsBeforeFullSearch::Allowed
         } else {
-            FaultSampleScreening::Disabled
+            SampleFaultsBeforeFullSearch::Disabled
         };
         let mode = SearchMode { options: self.manner(), screening, depth: FaultAnalysisDepth::Counterexample };
         search::prove_in_mode(scenario, ask, mode, exec)
@@ -323,7 +323,7 @@ impl Certificate {
     /// Whether the original search was out of time when it checked its time limit for the `look`-th time, counted from
     /// 0. A repeated search uses this to stop at the same point.
     pub fn was_over(&self, look: u64) -> bool {
-        self.over_after.is_some_and(|after| look >= after) && !self.must_rerun_until_refuted()
+        self.over_after.is_some_and(|after| look >= after) && !self.must_rerun_until_failure_found()
     }
 
     /// Returns a message if the certificate's recorded hash does not match its scenario. Simulates nothing.

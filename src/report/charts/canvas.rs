@@ -49,7 +49,7 @@ pub(crate) struct TextLabel {
 
 impl TextLabel {
     #[cfg(test)]
-    pub(crate) fn edges(&self) -> (i32, i32) {
+    pub(crate) fn left_and_right_edges_px(&self) -> (i32, i32) {
         let width = text_width(&self.text, self.font_size, self.bold);
         match self.align {
             Align::Start => (self.x, self.x + width),

@@ -19,7 +19,7 @@ pub(in crate::report) const TITLE_HEIGHT_PX: i32 = 50;
 const PLOT_X_RANGE_PX: (i32, i32) = (84, 790);
 const VARIANT_LIST_LEFT_PX: i32 = 840;
 const PLOT_HEIGHT_PX: i32 = 420;
-const RANK_BADGE_RADIUS_PX: i32 = 12;
+const RANK_MARKER_RADIUS_PX: i32 = 12;
 pub(in crate::report) const TEXT_FONT_PX: i32 = 17;
 pub(in crate::report) const NOTE_FONT_PX: i32 = 15;
 pub(super) const TEXT_LINE_HEIGHT_PX: i32 = 18;
@@ -136,7 +136,7 @@ fn draw_cost_time_chart(comparison: &Comparison, top: i32) -> Canvas {
         let middle = ((PLOT_X_RANGE_PX.0 + PLOT_X_RANGE_PX.1) / 2, (y.0 + y.1) / 2 - 14);
         canvas.text(middle, "No variant completes the upgrade.", TEXT_FONT_PX, MUTED_TEXT_COLOR, Align::Middle);
     }
-    draw_rank_badges(&mut canvas, comparison, &points, y.0, y.1);
+    draw_rank_number_markers(&mut canvas, comparison, &points, y.0, y.1);
     canvas
 }
 
@@ -167,41 +167,41 @@ const fn status_color(status: VariantStatus) -> Rgba {
 /// Draws a variant's rank on a disc, or on a square if the variant is unsafe.
 fn draw_rank_badge(canvas: &mut Canvas, x: i32, y: i32, index: usize, status: VariantStatus) {
     if status == VariantStatus::Unsafe {
-        let half = RANK_BADGE_RADIUS_PX - 1;
+        let half = RANK_MARKER_RADIUS_PX - 1;
         canvas.fill(x - half, y - half, 2 * half, 2 * half, status_color(status));
     } else {
-        canvas.dot((x, y), RANK_BADGE_RADIUS_PX, status_color(status));
+        canvas.dot((x, y), RANK_MARKER_RADIUS_PX, status_color(status));
     }
     if status == VariantStatus::Winner {
-        canvas.ring((x, y), RANK_BADGE_RADIUS_PX + 3, BLUE);
+        canvas.ring((x, y), RANK_MARKER_RADIUS_PX + 3, BLUE);
     }
     let color = if status == VariantStatus::Inconclusive { TEXT_COLOR } else { WHITE };
     canvas.bold_text((x, y + 1), &(index + 1).to_string(), NOTE_FONT_PX, color, Align::Middle);
 }
 
 /// Draws each variant's rank badge on its point or, if other points are close, beside it at the end of a line.
-fn draw_rank_badges(
+fn draw_rank_number_markers(
     canvas: &mut Canvas,
     comparison: &Comparison,
     points: &[(usize, (i32, i32))],
     top: i32,
     bottom: i32,
 ) {
-    const BADGE_OFFSET_DIRECTIONS: [(i32, i32); 8] =
+    const RANK_MARKER_OFFSET_DIRECTIONS: [(i32, i32); 8] =
         [(0, -1), (0, 1), (1, -1), (-1, -1), (1, 1), (-1, 1), (1, 0), (-1, 0)];
-    let spacing = 2 * RANK_BADGE_RADIUS_PX + 6;
+    let spacing = 2 * RANK_MARKER_RADIUS_PX + 6;
     let distance = |one: (i32, i32), other: (i32, i32)| (one.0 - other.0).abs().max((one.1 - other.1).abs());
     let mut placed: Vec<(usize, (i32, i32))> = Vec::new();
     for &(index, point) in points.iter().filter(|(index, _)| *index < MAX_VARIANTS_IN_CHART_LIST) {
         let is_free = |at: &(i32, i32)| {
-            let clearance = if *at == point { spacing } else { RANK_BADGE_RADIUS_PX + 8 };
+            let clearance = if *at == point { spacing } else { RANK_MARKER_RADIUS_PX + 8 };
             (PLOT_X_RANGE_PX.0..=PLOT_X_RANGE_PX.1).contains(&at.0)
                 && (top..=bottom).contains(&at.1)
                 && placed.iter().all(|(_, other)| distance(*at, *other) >= spacing)
                 && points.iter().all(|(other, its)| *other == index || distance(*at, *its) >= clearance)
         };
         let around = |ring: i32| {
-            BADGE_OFFSET_DIRECTIONS.map(|(dx, dy)| (point.0 + dx * ring * spacing, point.1 + dy * ring * spacing))
+            RANK_MARKER_OFFSET_DIRECTIONS.map(|(dx, dy)| (point.0 + dx * ring * spacing, point.1 + dy * ring * spacing))
         };
         let at = (0..PLOT_HEIGHT_PX / spacing).flat_map(around).find(is_free).unwrap_or(point);
         canvas.line(point, at, AXIS_LINE_COLOR);
@@ -214,11 +214,11 @@ fn draw_rank_badges(
 
 /// Lists the compared variants beside the plot from `top` down, and returns the list's bottom edge.
 fn draw_variant_list(canvas: &mut Canvas, comparison: &Comparison, top: i32) -> i32 {
-    let (left, mut y) = (VARIANT_LIST_LEFT_PX + 2 * RANK_BADGE_RADIUS_PX, top);
+    let (left, mut y) = (VARIANT_LIST_LEFT_PX + 2 * RANK_MARKER_RADIUS_PX, top);
     for (index, row) in comparison.rows.iter().enumerate().take(MAX_VARIANTS_IN_CHART_LIST) {
         let status = VariantStatus::for_ranked_variant(comparison, index);
         draw_rank_badge(canvas, VARIANT_LIST_LEFT_PX, y + TEXT_LINE_HEIGHT_PX / 2, index, status);
-        for line in wrap_name(&row.label, CHART_WIDTH_PX - left - 8, TEXT_FONT_PX) {
+        for line in wrap_variant_name_to_width(&row.label, CHART_WIDTH_PX - left - 8, TEXT_FONT_PX) {
             canvas.text((left, y), &line, TEXT_FONT_PX, TEXT_COLOR, Align::Start);
             y += TEXT_LINE_HEIGHT_PX;
         }
@@ -238,7 +238,7 @@ fn draw_variant_list(canvas: &mut Canvas, comparison: &Comparison, top: i32) -> 
 }
 
 /// Breaks a name into lines of at most `width` pixels, after a space or comma where possible.
-pub(in crate::report) fn wrap_name(name: &str, width: i32, font_size: i32) -> Vec<String> {
+pub(in crate::report) fn wrap_variant_name_to_width(name: &str, width: i32, font_size: i32) -> Vec<String> {
     let fits = |text: &str| text_width(text.trim_end(), font_size, false) <= width;
     let (mut lines, mut line) = (Vec::new(), String::new());
     for word in name.split_inclusive([' ', ',']) {

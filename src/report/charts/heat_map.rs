@@ -1,7 +1,9 @@
 //! A heat map for a comparison that varies two settings. Each cell is one pair of values, shaded by upgrade duration.
 
 use super::canvas::{Align, CHART_WIDTH_PX, CONTENT_LEFT_PX, CONTENT_RIGHT_PX, Canvas, DrawError, truncate_to};
-use super::compare_plot::{NOTE_FONT_PX, TEXT_FONT_PX, TEXT_LINE_HEIGHT_PX, TITLE_HEIGHT_PX, wrap_name};
+use super::compare_plot::{
+    NOTE_FONT_PX, TEXT_FONT_PX, TEXT_LINE_HEIGHT_PX, TITLE_HEIGHT_PX, wrap_variant_name_to_width,
+};
 use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{BLUE, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, TEXT_COLOR, VERMILLION};
 use crate::base::Collect;
@@ -32,8 +34,8 @@ impl HeatMap {
         draw_heat_map(comparison, 0).map(HeatMap)
     }
 
-    pub(in crate::report) fn can_be_drawn_for(comparison: &Comparison) -> bool {
-        varied_factors(comparison).is_some()
+    pub(in crate::report) fn can_draw_comparison(comparison: &Comparison) -> bool {
+        row_and_column_settings(comparison).is_some()
     }
 
     /// Renders the heat map as SVG.
@@ -55,14 +57,14 @@ impl HeatMap {
 
 /// Returns the settings for the heat map's rows and columns, each with its index in `comparison.factors`. The setting
 /// with more values gets the rows. `None` unless the comparison varies exactly two settings.
-fn varied_factors(comparison: &Comparison) -> Option<[(usize, &Factor); 2]> {
+fn row_and_column_settings(comparison: &Comparison) -> Option<[(usize, &Factor); 2]> {
     let varied = comparison.factors.iter().enumerate().filter(|(_, it)| it.values.len() > 1).collect_vec();
     let [first, second] = varied[..] else { return None };
     Some(if second.1.values.len() > first.1.values.len() { [second, first] } else { [first, second] })
 }
 
 fn draw_heat_map(comparison: &Comparison, top: i32) -> Option<Canvas> {
-    let [(row_factor, rows), (column_factor, columns)] = varied_factors(comparison)?;
+    let [(row_factor, rows), (column_factor, columns)] = row_and_column_settings(comparison)?;
     let mut canvas = Canvas::new(CHART_WIDTH_PX, 0);
     let items = vec![
         LegendEntry::new(Swatch::Solid, BLUE.with_opacity(CELL_OPACITY_RANGE_PERCENT.0 as u8 * 2), "safe and fast"),
@@ -75,9 +77,9 @@ fn draw_heat_map(comparison: &Comparison, top: i32) -> Option<Canvas> {
     let heading = truncate_to(&columns.name, CONTENT_RIGHT_PX - CELL_GRID_LEFT_PX, TEXT_FONT_PX, true);
     let grid_middle = (CELL_GRID_LEFT_PX + CONTENT_RIGHT_PX) / 2;
     canvas.bold_text((grid_middle, top + 46), &heading, TEXT_FONT_PX, TEXT_COLOR, Align::Middle);
-    let name = wrap_name(&rows.name, CELL_GRID_LEFT_PX - CONTENT_LEFT_PX - 40, TEXT_FONT_PX);
+    let name = wrap_variant_name_to_width(&rows.name, CELL_GRID_LEFT_PX - CONTENT_LEFT_PX - 40, TEXT_FONT_PX);
     let values = |factor: &Factor, width| -> Vec<Vec<String>> {
-        factor.values.iter().map(|value| wrap_name(value, width, TEXT_FONT_PX)).collect_vec()
+        factor.values.iter().map(|value| wrap_variant_name_to_width(value, width, TEXT_FONT_PX)).collect_vec()
     };
     let column_labels = values(columns, width - 3 * HEAT_MAP_CELL_GAP_PX);
     let down = values(rows, CELL_GRID_LEFT_PX - CONTENT_LEFT_PX - 14);
@@ -124,7 +126,7 @@ struct HeatMapCellArea {
 fn draw_heat_map_cell(canvas: &mut Canvas, comparison: &Comparison, index: usize, area: HeatMapCellArea) {
     let HeatMapCellArea { x, y, width, height } = area;
     let (row, status) = (&comparison.rows[index], VariantStatus::for_ranked_variant(comparison, index));
-    let mut note = format!("{} node-hours", content::format_amount_or_lower_bound(row, row.extra_node_hours));
+    let mut note = format!("{} node-hours", content::format_total_with_plus_if_unfinished(row, row.extra_node_hours));
     match status {
         VariantStatus::Winner | VariantStatus::Safe => {
             canvas.fill(x, y, width, height, BLUE.with_opacity(heat_map_cell_opacity(comparison, row.seconds.median)))

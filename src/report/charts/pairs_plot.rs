@@ -2,7 +2,7 @@
 
 pub use super::canvas::DrawError;
 use super::canvas::{Align, CHART_WIDTH_PX, Canvas, LABEL_FONT_PX};
-use super::compare_plot::wrap_name;
+use super::compare_plot::wrap_variant_name_to_width;
 use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{AXIS_LINE_COLOR, BLUE, GRID_LINE_COLOR, PANEL_COLOR, TEXT_COLOR, VERMILLION};
 use crate::base::Collect;
@@ -42,7 +42,7 @@ struct MetricPanel {
 
 fn draw_pairwise_chart(comparison: &Comparison) -> Canvas {
     let name = |(row, rank): (&crate::prove::compare::VariantResult, usize)| {
-        wrap_name(&format!("#{rank} {}", row.label), VARIANT_NAME_WIDTH_PX, LABEL_FONT_PX)
+        wrap_variant_name_to_width(&format!("#{rank} {}", row.label), VARIANT_NAME_WIDTH_PX, LABEL_FONT_PX)
     };
     let names = comparison.rows.iter().zip(1..).skip(1).map(name).collect_vec();
     let row_height = (names.iter().map(Vec::len).max().unwrap_or(1) as i32 + 1) * TEXT_LINE_HEIGHT_PX + 6;

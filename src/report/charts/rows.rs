@@ -16,7 +16,7 @@ const AREA_CHART_COLUMN_WIDTH_PX: i32 = 3;
 /// Upper bound on the floating-point error in a sum of node counts.
 const FLOAT_ROUNDING_TOLERANCE: f64 = 1e-6;
 
-pub(crate) fn draw_nodes(
+pub(crate) fn draw_node_timeline_rows(
     canvas: &mut Canvas,
     axis: &TimeAxis,
     area: PanelArea,
@@ -122,14 +122,16 @@ pub(crate) fn draw_pool(
     let (mut by_version, mut by_phase) =
         (NodeAreaChart::new(bins, versions.len() + 1), NodeAreaChart::new(bins, StepPhase::ALL.len()));
     for lane in lanes {
-        lane.unready.iter().for_each(|interval| by_version.count_node_during(axis, seconds, *interval, versions.len()));
+        lane.unready
+            .iter()
+            .for_each(|interval| by_version.add_node_to_series_for_interval(axis, seconds, *interval, versions.len()));
         for &(life, version) in &lane.ready {
             let series = versions.iter().position(|&other| other == version).unwrap_or_default();
-            by_version.count_node_during(axis, seconds, life, series);
+            by_version.add_node_to_series_for_interval(axis, seconds, life, series);
         }
         for &(interval, phase) in &lane.phases {
             let series = StepPhase::ALL.iter().position(|&other| other == phase).unwrap_or_default();
-            by_phase.count_node_during(axis, seconds, interval, series);
+            by_phase.add_node_to_series_for_interval(axis, seconds, interval, series);
         }
     }
     let most = by_phase.max_total();
@@ -163,7 +165,13 @@ impl NodeAreaChart {
     }
 
     /// Counts one node in `series` during `interval`. Each column spans `column_secs`.
-    fn count_node_during(&mut self, axis: &TimeAxis, column_secs: f64, interval: Interval, series: usize) {
+    fn add_node_to_series_for_interval(
+        &mut self,
+        axis: &TimeAxis,
+        column_secs: f64,
+        interval: Interval,
+        series: usize,
+    ) {
         let (from, to) = interval;
         let columns = self.mean_node_counts.len() / self.series_count;
         let first = (((from - axis.start_secs) / column_secs).max(0.0) as usize).min(columns);
@@ -222,7 +230,7 @@ impl NodeAreaChart {
 }
 
 /// The upgrade phases that occur in at least one of the timeline's rows, in the order of the legend.
-pub(crate) fn phases_used(lanes: &[TimelineLane]) -> Vec<StepPhase> {
+pub(crate) fn upgrade_phases_in_timeline(lanes: &[TimelineLane]) -> Vec<StepPhase> {
     let used = |phase: &StepPhase| lanes.iter().any(|lane| lane.phases.iter().any(|(_, other)| other == phase));
     StepPhase::ALL.into_iter().filter(used).collect_vec()
 }

@@ -77,7 +77,7 @@ impl SweepCharts {
         for (((name, sweep), color), series_index) in with_runs.into_iter().zip(0..) {
             lines.push(ChartSeries { name, sweep, color, dash_pattern: DashPattern { series_index, series_count } });
         }
-        (!lines.is_empty()).then(|| SweepCharts(draw_distributions(scenario, &lines)))
+        (!lines.is_empty()).then(|| SweepCharts(draw_loss_and_duration_charts(scenario, &lines)))
     }
     /// Renders the charts of lost requests and upgrade durations as one SVG image.
     ///
@@ -112,7 +112,7 @@ impl PanelFrame {
     }
 }
 
-fn draw_distributions(scenario: &str, lines: &[ChartSeries<'_>]) -> Canvas {
+fn draw_loss_and_duration_charts(scenario: &str, lines: &[ChartSeries<'_>]) -> Canvas {
     let mut canvas = Canvas::new(CHART_WIDTH_PX, CHART_HEIGHT_PX);
     canvas.title(&chart_title(scenario, lines));
     let item = |line: &ChartSeries<'_>| {

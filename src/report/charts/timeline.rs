@@ -72,7 +72,7 @@ fn draw_timeline(outcome: &Outcome, trace: &Trace) -> Canvas {
         versions: node_versions(trace),
         apps: series::ready_pod_series(trace, axis.start_secs),
         losses: series::lost_request_batches(trace),
-        at_risk_intervals: series::at_risk_intervals(trace),
+        at_risk_intervals: series::request_loss_risk_intervals(trace),
         clients: api_clients::api_client_series(trace),
         lanes,
     };
@@ -136,7 +136,7 @@ fn draw_panels(
         bottom - first - (etcd_height + 26 + clients_height + apps + losses_height + gaps)
     };
     let mut apps = worst_workloads_and_note(&data.apps, &outcome.requests, MAX_WORKLOAD_PANELS);
-    if !lanes_fit(&data.lanes, height_for_nodes(&apps)) {
+    if !timeline_rows_fit_in_height(&data.lanes, height_for_nodes(&apps)) {
         apps = worst_workloads_and_note(&data.apps, &outcome.requests, 1);
     }
     let height_for_nodes = height_for_nodes(&apps);
@@ -253,34 +253,34 @@ fn group_by_pool(lanes: &[TimelineLane]) -> Vec<(String, Vec<&TimelineLane>)> {
 }
 
 /// The number of timeline rows that remain separate when the worker nodes are drawn as node pools.
-fn lane_count_outside_pools(lanes: &[TimelineLane]) -> usize {
+fn count_rows_not_merged_into_pools(lanes: &[TimelineLane]) -> usize {
     let singles = lanes.iter().filter(|lane| !matches!(lane.kind, LaneKind::Pool(_))).count();
     if singles <= 9 { singles } else { 0 }
 }
 
 fn node_rows_height(lanes: &[TimelineLane], available_height: i32) -> i32 {
     let count = lanes.len() as i32;
-    if lanes_fit(lanes, available_height) {
+    if timeline_rows_fit_in_height(lanes, available_height) {
         (available_height / count.max(1)).min(rows::MAX_NODE_ROW_HEIGHT_PX) * count
     } else {
         available_height
     }
 }
 
-fn lanes_fit(lanes: &[TimelineLane], available_height: i32) -> bool {
+fn timeline_rows_fit_in_height(lanes: &[TimelineLane], available_height: i32) -> bool {
     lanes.len() as i32 * rows::MIN_NODE_ROW_HEIGHT_PX <= available_height
 }
 
 fn draw_node_rows(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, data: &TimelineData) {
     let lanes = &data.lanes;
-    if lanes_fit(lanes, area.height) {
-        rows::draw_nodes(canvas, axis, area, lanes, &data.versions);
+    if timeline_rows_fit_in_height(lanes, area.height) {
+        rows::draw_node_timeline_rows(canvas, axis, area, lanes, &data.versions);
         return;
     }
-    let singles = lane_count_outside_pools(lanes);
+    let singles = count_rows_not_merged_into_pools(lanes);
     let height = singles as i32 * (rows::MIN_NODE_ROW_HEIGHT_PX + 1);
     let above = PanelArea { top: area.top, height };
-    rows::draw_nodes(canvas, axis, above, &lanes[..singles], &data.versions);
+    rows::draw_node_timeline_rows(canvas, axis, above, &lanes[..singles], &data.versions);
     let pools = group_by_pool(lanes);
     let gap = 12;
     // A node pool with upgrade phases to show gets twice the height of a pool that is not upgraded.
@@ -297,7 +297,7 @@ fn draw_node_rows(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, data: &
 }
 
 fn legend_rows(outcome: &Outcome, trace: &Trace, data: &TimelineData) -> Vec<(&'static str, Vec<LegendEntry>)> {
-    let phases = rows::phases_used(&data.lanes);
+    let phases = rows::upgrade_phases_in_timeline(&data.lanes);
     let phases = phases
         .into_iter()
         .map(|phase| LegendEntry::new(Swatch::Solid, palette::phase_color(phase), phase_with_meaning(phase.name())));
@@ -366,13 +366,13 @@ mod tests {
                 .filter_map(|mark| if let DrawPrimitive::Text(words) = mark { Some(words) } else { None })
                 .collect();
             for (index, one) in words.iter().enumerate() {
-                let (left, right) = one.edges();
+                let (left, right) = one.left_and_right_edges_px();
                 assert!(
                     left >= 0 && right <= CHART_WIDTH_PX && one.y > 8 && one.y < CHART_HEIGHT_PX - 4,
                     "{name}: {one:?}"
                 );
                 for other in &words[..index] {
-                    let (from, to) = other.edges();
+                    let (from, to) = other.left_and_right_edges_px();
                     let apart = (one.y - other.y).abs() * 2 >= one.font_size.min(other.font_size);
                     assert!(apart || left >= to || from >= right, "{name}: {one:?} over {other:?}");
                 }

@@ -2,7 +2,7 @@
 
 use super::{compare_html, compare_markdown};
 use crate::prove::compare::Comparison;
-use crate::prove::drawn::{RunMetrics, to_seconds};
+use crate::prove::drawn::{RunMetrics, nanos_to_seconds};
 use crate::report::charts::canvas::DrawError;
 use crate::report::formats::table::{CsvCell, csv_text};
 
@@ -84,9 +84,9 @@ fn seed_csv_row(variant: &str, seed: u64, run: &RunMetrics) -> [CsvCell; 14] {
         CsvCell::text(verdict),
         CsvCell::text(&run.violated.join(" ")),
         CsvCell::text(run.ending.name()),
-        CsvCell::seconds(run.duration.map(to_seconds)),
+        CsvCell::seconds(run.duration.map(nanos_to_seconds)),
         CsvCell::count(run.lost),
-        CsvCell::seconds(Some(to_seconds(run.exposed))),
+        CsvCell::seconds(Some(nanos_to_seconds(run.exposed))),
         CsvCell::count(run.fired.len() as u64),
         run.windows.map_or_else(|| CsvCell::text(""), CsvCell::count),
         CsvCell::count(run.peak_extra_nodes),

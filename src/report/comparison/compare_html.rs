@@ -24,20 +24,20 @@ pub(crate) fn render_comparison_html(comparison: &Comparison) -> Result<String, 
     let table_section = |id: &str, table: MetricTable| {
         (!table.columns.is_empty()).then(|| section_html(id, table.title, &table_html(comparison, &table)))
     };
-    body.extend(table_section("risks", content::risks_table(comparison)));
+    body.extend(table_section("risks", content::fault_risk_comparison_table(comparison)));
     body.push(section_html("cost", "Cost against duration", &chart));
     if let Some(heat_map) = HeatMap::without_title(comparison) {
         let chart = figure_html(&heat_map.svg()?, "Duration of each combination of the two factors");
         body.push(section_html("heat-map", "Duration by combination", &chart));
     }
-    body.push(section_html("assumptions", "Assumptions", &assumptions_html(comparison)));
+    body.push(section_html("assumptions", "Assumptions", &comparison_method_and_notes_html(comparison)));
     if !comparison.command.is_empty() {
         let command =
             format!("<pre><code>{}</code></pre>", escape_html(&command::shell_quoted_line(&comparison.command)));
         body.push(section_html("reproduce", "Reproduce", &command));
     }
     body.push(section_html("variants", "Variants in detail", &variant_details_html(comparison)));
-    body.extend(table_section("margins", content::safety_margins_table(comparison)));
+    body.extend(table_section("margins", content::outage_margin_comparison_table(comparison)));
     body.extend(table_section("paired", content::same_seed_comparison_table(comparison)));
     Ok(format!(
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n<meta name=\"viewport\" \
@@ -138,11 +138,11 @@ fn table_html(comparison: &Comparison, table: &MetricTable) -> String {
          scope=\"col\" class=\"left\">Variant</th><th scope=\"col\" class=\"left\">Result</th>{headings}</tr></thead>\n\
          <tbody>\n{}</tbody></table></div>\n<p class=\"note\">{}</p>",
         table.rows().map(line).collect::<String>(),
-        escape_html(&table.legend(|column| column.long_heading))
+        escape_html(&table.column_definitions_text(|column| column.long_heading))
     )
 }
 
-fn assumptions_html(comparison: &Comparison) -> String {
+fn comparison_method_and_notes_html(comparison: &Comparison) -> String {
     let method = ("Method", content::ranking_method_text(comparison));
     let notes = [method].into_iter().chain(content::assumptions_section_notes(comparison));
     let notes: String =

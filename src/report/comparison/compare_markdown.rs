@@ -25,10 +25,10 @@ pub(crate) fn render_comparison_markdown(comparison: &Comparison) -> String {
     blocks.push(markdown_table(comparison, "Ranking", &content::ranking_and_costs_table(comparison)));
     let table_section =
         |table: MetricTable| (!table.columns.is_empty()).then(|| markdown_table(comparison, table.title, &table));
-    blocks.extend(table_section(content::risks_table(comparison)));
+    blocks.extend(table_section(content::fault_risk_comparison_table(comparison)));
     blocks.push("![Cost against duration, with the unsafe variants marked](compare.svg)".to_owned());
     blocks.extend(
-        HeatMap::can_be_drawn_for(comparison).then(|| "![Heat map of the two factors](heat-map.svg)".to_owned()),
+        HeatMap::can_draw_comparison(comparison).then(|| "![Heat map of the two factors](heat-map.svg)".to_owned()),
     );
     blocks.extend(["## Assumptions".to_owned(), escape_md(&content::ranking_method_text(comparison))]);
     let notes = content::assumptions_section_notes(comparison).into_iter();
@@ -44,7 +44,7 @@ pub(crate) fn render_comparison_markdown(comparison: &Comparison) -> String {
     if !comparison.command.is_empty() {
         blocks.push(format!("## Reproduce\n\n    {}", command::shell_quoted_line(&comparison.command)));
     }
-    blocks.extend(table_section(content::safety_margins_table(comparison)));
+    blocks.extend(table_section(content::outage_margin_comparison_table(comparison)));
     blocks.extend(table_section(content::same_seed_comparison_table(comparison)));
     blocks.push("## Variants".to_owned());
     for (index, row) in comparison.rows.iter().enumerate() {
@@ -74,6 +74,6 @@ fn markdown_table(comparison: &Comparison, title: &str, table: &MetricTable) -> 
         "## {title}\n\n| # | Variant | Result |{headings}\n|--:|---|---|{}\n{}\n{}",
         "--:|".repeat(table.columns.len()),
         table.rows().map(line).collect::<String>(),
-        escape_md(&table.legend(|column| column.long_heading))
+        escape_md(&table.column_definitions_text(|column| column.long_heading))
     )
 }

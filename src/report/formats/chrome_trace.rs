@@ -23,19 +23,19 @@ pub static FORMAT: Format = Format {
 };
 
 /// Process ids in the Chrome trace. One groups the upgrade's tracks, and the other the cluster's tracks.
-const UPGRADE_TRACE_PID: u32 = 1;
-const CLUSTER_TRACE_PID: u32 = 2;
+const UPGRADE_CHROME_TRACE_PROCESS_ID: u32 = 1;
+const CLUSTER_CHROME_TRACE_PROCESS_ID: u32 = 2;
 
 fn render_chrome_trace(run_or_proof: RenderedResult<'_>, _: ResultOrigin<'_>) -> Option<String> {
     let RenderedResult::Run(outcome, trace) = run_or_proof else { return None };
     let mut events = vec![
-        process_name_event(UPGRADE_TRACE_PID, &outcome.strategy),
-        process_name_event(CLUSTER_TRACE_PID, "cluster"),
+        process_name_event(UPGRADE_CHROME_TRACE_PROCESS_ID, &outcome.strategy),
+        process_name_event(CLUSTER_CHROME_TRACE_PROCESS_ID, "cluster"),
     ];
     events.extend(phase_trace_events(outcome));
     if let Some(trace) = trace {
-        events.extend(trace_counter_events(trace));
-        events.extend(trace_instant_events(trace));
+        events.extend(chrome_trace_counter_events(trace));
+        events.extend(chrome_trace_instant_events(trace));
     }
     Some(json::render(&json!({ "displayTimeUnit": "ms", "traceEvents": events })))
 }
@@ -57,23 +57,23 @@ fn phase_trace_events(outcome: &Outcome) -> Vec<Json> {
             units.push(&step.unit);
             let row = units.len();
             events.push(json!({
-                "ph": "M", "name": "thread_name", "pid": UPGRADE_TRACE_PID, "tid": row, "args": { "name": step.unit },
+                "ph": "M", "name": "thread_name", "pid": UPGRADE_CHROME_TRACE_PROCESS_ID, "tid": row, "args": { "name": step.unit },
             }));
             row - 1
         });
         let (start, end) =
             (seconds_to_micros(step.start_s), seconds_to_micros(step.end_s.unwrap_or(outcome.sim_seconds)));
         events.push(json!({
-            "ph": "X", "name": step.phase, "pid": UPGRADE_TRACE_PID, "tid": row + 1, "ts": start, "dur": end - start,
+            "ph": "X", "name": step.phase, "pid": UPGRADE_CHROME_TRACE_PROCESS_ID, "tid": row + 1, "ts": start, "dur": end - start,
         }));
     }
     events
 }
 
-fn trace_counter_events(trace: &Trace) -> Vec<Json> {
+fn chrome_trace_counter_events(trace: &Trace) -> Vec<Json> {
     let counter = |name: &str, at: f64, value: Json| {
         json!({
-            "ph": "C", "name": name, "pid": CLUSTER_TRACE_PID, "tid": 0, "ts": seconds_to_micros(at),
+            "ph": "C", "name": name, "pid": CLUSTER_CHROME_TRACE_PROCESS_ID, "tid": 0, "ts": seconds_to_micros(at),
             "args": { "value": value }
         })
     };
@@ -87,10 +87,10 @@ fn trace_counter_events(trace: &Trace) -> Vec<Json> {
     events
 }
 
-fn trace_instant_events(trace: &Trace) -> Vec<Json> {
+fn chrome_trace_instant_events(trace: &Trace) -> Vec<Json> {
     let mark = |name: String, at: f64| {
         json!({
-            "ph": "i", "s": "g", "name": name, "pid": CLUSTER_TRACE_PID, "tid": 0, "ts": seconds_to_micros(at)
+            "ph": "i", "s": "g", "name": name, "pid": CLUSTER_CHROME_TRACE_PROCESS_ID, "tid": 0, "ts": seconds_to_micros(at)
         })
     };
     let to_event = |record: &crate::observe::trace::Record| {

@@ -37,14 +37,14 @@ fn render_junit_xml(run_or_proof: RenderedResult<'_>, origin: ResultOrigin<'_>) 
         RenderedResult::Proof(proof) => (&proof.findings, &[][..]),
     };
     if !(findings.is_empty() && safe.is_empty()) {
-        report.add_test_suite(workload_suite(name, findings, safe));
+        report.add_test_suite(junit_suite_for_workloads(name, findings, safe));
     }
     report.to_string().ok()
 }
 
 /// Builds a JUnit test suite. Each finding is a failed test case, or a skipped one if the user accepted it with
 /// `--accept`. Each workload in `safe` is a passed test case.
-fn workload_suite(scenario: &str, findings: &[Finding], safe: &[ObjectName]) -> TestSuite {
+fn junit_suite_for_workloads(scenario: &str, findings: &[Finding], safe: &[ObjectName]) -> TestSuite {
     let class = format!("{scenario}.workloads");
     let case = |object: &ObjectName, status| test_case(&class, &object.to_string(), status);
     let failed = findings.iter().map(|finding| {

@@ -105,7 +105,7 @@ fn findings_table(findings: &[Finding], tally: Option<String>) -> Vec<String> {
 
 /// The unsimulated input and assumed values as a Markdown list, after an empty line.
 fn caveat_lines(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
-    let paragraphs = caveats::labeled_caveat_paragraphs(caveats, verdict);
+    let paragraphs = caveats::labeled_verdict_caveat_paragraphs(caveats, verdict);
     let items = paragraphs.iter().map(|(label, paragraph)| format!("- **{label}**: {}", escape_md(paragraph)));
     paragraphs.first().map(|_| String::new()).into_iter().chain(items).collect_vec()
 }
@@ -163,12 +163,12 @@ fn proof_risk_markdown_lines(proof: &Proof) -> Vec<String> {
     for (label, risks) in [("Flaw", &proof.risks.flaws), ("Residual risk", &proof.risks.residual_risks)] {
         for risk in risks {
             lines.push(item(label, &risk.title));
-            for (label, body) in risk_text::flaw_detail_paragraphs(risk) {
+            for (label, body) in risk_text::plan_flaw_detail_paragraphs(risk) {
                 lines.push(format!("  - {label}: {}", escape_md(&body)));
             }
         }
     }
-    lines.extend(risk_text::failure_rate_note(proof).map(|note| item("Scope", &note)));
+    lines.extend(risk_text::assumed_fault_rate_footnote(proof).map(|note| item("Scope", &note)));
     lines
 }
 

@@ -22,18 +22,18 @@ fn render_openmetrics(run_or_proof: RenderedResult<'_>, _: ResultOrigin<'_>) -> 
     let RenderedResult::Run(outcome, trace) = run_or_proof else { return None };
     let mut page = MetricsWriter::default();
     let end = outcome.sim_seconds;
-    page.write_family("rollproof_requests", "counter", "Requests sent.");
+    page.write_metric_family_header("rollproof_requests", "counter", "Requests sent.");
     for (client, share) in &outcome.requests.by_client {
         page.write_sample("rollproof_requests_total", &[("client", client)], share.sent as f64, end);
     }
-    page.write_family("rollproof_requests_lost", "counter", "Requests lost, by cause.");
+    page.write_metric_family_header("rollproof_requests_lost", "counter", "Requests lost, by cause.");
     for (client, share) in &outcome.requests.by_client {
         for (cause, lost) in &share.by_cause {
             let labels = [("client", client.as_str()), ("cause", cause.as_str())];
             page.write_sample("rollproof_requests_lost_total", &labels, *lost as f64, end);
         }
     }
-    page.write_family(
+    page.write_metric_family_header(
         "rollproof_exposed_seconds",
         "gauge",
         "Time during which requests were at risk of being dropped.",
@@ -41,14 +41,14 @@ fn render_openmetrics(run_or_proof: RenderedResult<'_>, _: ResultOrigin<'_>) -> 
     for (client, share) in &outcome.requests.by_client {
         page.write_sample("rollproof_exposed_seconds", &[("client", client)], share.exposed_s, end);
     }
-    page.write_family("rollproof_upgrade_seconds", "gauge", "Duration of the upgrade.");
+    page.write_metric_family_header("rollproof_upgrade_seconds", "gauge", "Duration of the upgrade.");
     page.write_sample("rollproof_upgrade_seconds", &[("strategy", &outcome.strategy)], outcome.upgrade.seconds, end);
     if let Some(trace) = trace {
-        page.write_family("rollproof_ready_pods", "gauge", "Pods that are Ready and not terminating.");
+        page.write_metric_family_header("rollproof_ready_pods", "gauge", "Pods that are Ready and not terminating.");
         for app in series::ready_pod_series(trace, 0.0) {
             page.write_series("rollproof_ready_pods", &[("app", &app.app)], &app.steps);
         }
-        page.write_family(
+        page.write_metric_family_header(
             "rollproof_etcd_spare_members",
             "gauge",
             "etcd failure tolerance: voting members up beyond quorum. Negative when quorum is lost.",
@@ -65,7 +65,7 @@ struct MetricsWriter {
 }
 
 impl MetricsWriter {
-    fn write_family(&mut self, name: &str, kind: &str, help: &str) {
+    fn write_metric_family_header(&mut self, name: &str, kind: &str, help: &str) {
         let _ = writeln!(self.text, "# TYPE {name} {kind}\n# HELP {name} {help}");
     }
     fn write_sample(&mut self, name: &str, labels: &[(&str, &str)], value: f64, at: f64) {

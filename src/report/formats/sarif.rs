@@ -56,8 +56,8 @@ impl<'a> SarifResult<'a> {
         }
     }
 
-    fn from_risk(risk: &'a Risk, level: SarifLevel) -> SarifResult<'a> {
-        let details = risk_text::flaw_detail_paragraphs(risk)
+    fn from_fault_risk(risk: &'a Risk, level: SarifLevel) -> SarifResult<'a> {
+        let details = risk_text::plan_flaw_detail_paragraphs(risk)
             .into_iter()
             .filter(|(label, _)| *label != risk_text::FILE_LOCATION_LABEL);
         let lines = details.map(|(label, text)| format!("{label}: {text}")).collect_vec();
@@ -71,7 +71,7 @@ impl<'a> SarifResult<'a> {
         }
     }
 
-    fn from_rule(rule: &'a str, message: &str, chain: &'a [String]) -> SarifResult<'a> {
+    fn from_rule_id_and_message(rule: &'a str, message: &str, chain: &'a [String]) -> SarifResult<'a> {
         SarifResult {
             rule,
             fingerprint: rule,
@@ -113,7 +113,8 @@ fn sarif_results(run_or_proof: RenderedResult<'_>) -> Vec<SarifResult<'_>> {
             // violations. An undecided run or a run from `sim::run` has none.
             let has_unaccepted_findings = outcome.findings.iter().any(|finding| !finding.accepted);
             let reasons = outcome.reasons.iter().filter(|_| !has_unaccepted_findings);
-            let reasons = reasons.map(|reason| SarifResult::from_rule(&reason.law, &reason.message, &reason.cause));
+            let reasons = reasons
+                .map(|reason| SarifResult::from_rule_id_and_message(&reason.law, &reason.message, &reason.cause));
             outcome.findings.iter().map(SarifResult::from_finding).chain(reasons).collect_vec()
         }
         RenderedResult::Proof(proof) => proof_sarif_results(proof),
@@ -123,13 +124,19 @@ fn sarif_results(run_or_proof: RenderedResult<'_>) -> Vec<SarifResult<'_>> {
 fn proof_sarif_results(proof: &Proof) -> Vec<SarifResult<'_>> {
     let residual = if proof.caveats.strict { SarifLevel::Error } else { SarifLevel::Note };
     let mut entries = proof.findings.iter().map(SarifResult::from_finding).collect_vec();
-    entries.extend(proof.risks.flaws.iter().map(|flaw| SarifResult::from_risk(flaw, SarifLevel::Error)));
-    entries.extend(proof.risks.residual_risks.iter().map(|risk| SarifResult::from_risk(risk, residual)));
+    entries.extend(proof.risks.flaws.iter().map(|flaw| SarifResult::from_fault_risk(flaw, SarifLevel::Error)));
+    entries.extend(proof.risks.residual_risks.iter().map(|risk| SarifResult::from_fault_risk(risk, residual)));
     if entries.iter().all(|entry| entry.level != SarifLevel::Error) {
-        entries
-            .extend(proof.counterexample.iter().map(|it| SarifResult::from_rule(&it.law, &proof.finding, &it.chain)));
+        entries.extend(
+            proof
+                .counterexample
+                .iter()
+                .map(|it| SarifResult::from_rule_id_and_message(&it.law, &proof.finding, &it.chain)),
+        );
     }
-    entries.extend(proof.open_questions().map(|(rule, message)| SarifResult::from_rule(rule, &message, &[])));
+    entries.extend(
+        proof.open_questions().map(|(rule, message)| SarifResult::from_rule_id_and_message(rule, &message, &[])),
+    );
     entries
 }
 

@@ -8,10 +8,10 @@ pub static FORMAT: Format = Format {
     file: "steps.csv",
     about: "CSV of the upgrade phases of each node or node group, with start and end times in seconds",
     of_proofs: false,
-    render: render_steps_csv,
+    render: render_upgrade_steps_csv,
 };
 
-fn render_steps_csv(run_or_proof: RenderedResult<'_>, _: ResultOrigin<'_>) -> Option<String> {
+fn render_upgrade_steps_csv(run_or_proof: RenderedResult<'_>, _: ResultOrigin<'_>) -> Option<String> {
     let RenderedResult::Run(outcome, _) = run_or_proof else { return None };
     let rows = outcome.upgrade.steps.iter().map(|step| {
         let (start, end) = (CsvCell::seconds(Some(step.start_s)), CsvCell::seconds(step.end_s));

@@ -26,22 +26,22 @@ pub(crate) struct ApiClientSeries {
 
 /// Display names of the kinds of Kubernetes API client, indexed by the `*_SERIES_INDEX` constants.
 const API_CLIENT_KIND_NAMES: [&str; 4] = ["kubelets", "kube-proxies", "controllers", "ingress"];
-const KUBELET_SERIES_INDEX: usize = 0;
-const KUBE_PROXY_SERIES_INDEX: usize = 1;
-const CONTROLLER_SERIES_INDEX: usize = 2;
-const INGRESS_SERIES_INDEX: usize = 3;
+const KUBELET_CLIENT_KIND_INDEX: usize = 0;
+const KUBE_PROXY_CLIENT_KIND_INDEX: usize = 1;
+const CONTROLLER_CLIENT_KIND_INDEX: usize = 2;
+const INGRESS_CLIENT_KIND_INDEX: usize = 3;
 
 /// Identifies an API client by the index of its kind and a number that is unique within the kind.
 type ApiClientId = (usize, u64);
 
 fn api_client_id(client: ClientKind) -> Option<ApiClientId> {
     Some(match client {
-        ClientKind::Kubelet(node) => (KUBELET_SERIES_INDEX, node.index() as u64),
-        ClientKind::Proxy(node) => (KUBE_PROXY_SERIES_INDEX, node.index() as u64),
+        ClientKind::Kubelet(node) => (KUBELET_CLIENT_KIND_INDEX, node.index() as u64),
+        ClientKind::Proxy(node) => (KUBE_PROXY_CLIENT_KIND_INDEX, node.index() as u64),
         ClientKind::Elected(component, master) => {
-            (CONTROLLER_SERIES_INDEX, master.index() as u64 * 2 + component as u64)
+            (CONTROLLER_CLIENT_KIND_INDEX, master.index() as u64 * 2 + component as u64)
         }
-        ClientKind::Router(pod, _) => (INGRESS_SERIES_INDEX, pod.index() as u64),
+        ClientKind::Router(pod, _) => (INGRESS_CLIENT_KIND_INDEX, pod.index() as u64),
         ClientKind::Operator(_) => return None,
     })
 }
@@ -60,12 +60,15 @@ fn stopped_api_clients(fact: &Fact, trace: &Trace) -> Vec<ApiClientId> {
             let master = trace.names.master_of.get(node).copied().flatten().map(|master| master.index() as u64 * 2);
             let elected = master
                 .into_iter()
-                .flat_map(|first| [(CONTROLLER_SERIES_INDEX, first), (CONTROLLER_SERIES_INDEX, first + 1)]);
+                .flat_map(|first| [(CONTROLLER_CLIENT_KIND_INDEX, first), (CONTROLLER_CLIENT_KIND_INDEX, first + 1)]);
             elected
-                .chain([(KUBELET_SERIES_INDEX, node.index() as u64), (KUBE_PROXY_SERIES_INDEX, node.index() as u64)])
+                .chain([
+                    (KUBELET_CLIENT_KIND_INDEX, node.index() as u64),
+                    (KUBE_PROXY_CLIENT_KIND_INDEX, node.index() as u64),
+                ])
                 .collect_vec()
         }
-        Fact::PodGone { pod } => vec![(INGRESS_SERIES_INDEX, pod.index() as u64)],
+        Fact::PodGone { pod } => vec![(INGRESS_CLIENT_KIND_INDEX, pod.index() as u64)],
         _ => Vec::new(),
     }
 }

@@ -63,7 +63,7 @@ pub(crate) fn etcd_failure_tolerance(trace: &Trace) -> StepSeries<i64> {
             // cluster.
             steps.push((0.0, margin(voters, voters)));
         }
-        push_step(&mut steps, record.at, margin(up, voters));
+        record_time_series_value(&mut steps, record.at, margin(up, voters));
     }
     steps
 }
@@ -81,7 +81,7 @@ pub(crate) fn api_health(trace: &Trace) -> StepSeries<ApiHealth> {
             (answering, all) if answering < all => ApiHealth::Degraded,
             _ => ApiHealth::Available,
         };
-        push_step(&mut steps, record.at, state);
+        record_time_series_value(&mut steps, record.at, state);
     }
     steps
 }
@@ -90,7 +90,7 @@ pub(crate) fn api_health(trace: &Trace) -> StepSeries<ApiHealth> {
 /// on.
 pub(crate) fn ready_pod_series(trace: &Trace, since: f64) -> Vec<ReadyPodSeries> {
     let names = &trace.names;
-    let mut is_ready = ready_at_start(trace);
+    let mut is_ready = initial_readiness_by_pod(trace);
     let mut deleting = vec![false; is_ready.len()];
     let mut counts: Vec<i64> = vec![0; names.apps.len()];
     for (pod, &app) in names.app_of.entries() {
@@ -105,7 +105,7 @@ pub(crate) fn ready_pod_series(trace: &Trace, since: f64) -> Vec<ReadyPodSeries>
         if *was != ready && app.index() < counts.len() {
             *was = ready;
             counts[app.index()] += if ready { 1 } else { -1 };
-            push_step(&mut steps[app.index()], record.at, counts[app.index()]);
+            record_time_series_value(&mut steps[app.index()], record.at, counts[app.index()]);
         }
     }
     let summed = |(app, steps): (usize, StepSeries<i64>)| {
@@ -117,7 +117,7 @@ pub(crate) fn ready_pod_series(trace: &Trace, since: f64) -> Vec<ReadyPodSeries>
 }
 
 /// Whether each pod is Ready at the start of the run, inferred from its first trace event.
-pub(crate) fn ready_at_start(trace: &Trace) -> Vec<bool> {
+pub(crate) fn initial_readiness_by_pod(trace: &Trace) -> Vec<bool> {
     let mut first: Vec<Option<bool>> = vec![None; trace.names.pods.len()];
     for record in &trace.records {
         let (pod, state) = match record.fact {
@@ -163,7 +163,7 @@ pub(crate) fn lost_request_batches(trace: &Trace) -> Vec<LostRequestBatch> {
 }
 
 /// The intervals in which requests were at risk of being dropped, merged and sorted, in seconds.
-pub(crate) fn at_risk_intervals(trace: &Trace) -> Vec<(f64, f64)> {
+pub(crate) fn request_loss_risk_intervals(trace: &Trace) -> Vec<(f64, f64)> {
     let mut open: BTreeMap<(GroupId, Option<PodId>, LossCause), Time> = BTreeMap::new();
     let mut spans: Vec<(Time, Time)> = Vec::new();
     for record in &trace.records {
@@ -191,7 +191,7 @@ pub(crate) fn at_risk_intervals(trace: &Trace) -> Vec<(f64, f64)> {
 
 /// Records that a time series has `value` from time `at` on. Replaces an earlier entry for the same time, and adds
 /// nothing if the value is unchanged.
-fn push_step<T: PartialEq>(steps: &mut StepSeries<T>, at: Time, value: T) {
+fn record_time_series_value<T: PartialEq>(steps: &mut StepSeries<T>, at: Time, value: T) {
     let at = at.secs_f64();
     if steps.last().is_some_and(|last| last.0 == at) {
         steps.pop();
@@ -227,7 +227,7 @@ mod tests {
     #[test]
     fn overlapping_at_risk_intervals_are_merged() {
         let (group, pod, loss) = (GroupId(0), None, LossCause::Refused);
-        let spans = at_risk_intervals(&trace_from_events(&[
+        let spans = request_loss_risk_intervals(&trace_from_events(&[
             (10, Fact::ExposureBegan { group, pod, loss }),
             (12, Fact::Exposed { group, pod, loss, lasting: Span::secs(4) }),
             (20, Fact::ExposureEnded { group, pod, loss }),

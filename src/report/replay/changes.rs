@@ -17,7 +17,7 @@ use crate::world::store::{Endpoint, NodeReady};
 use crate::world::tables::watch::ClientKind;
 
 /// The maximum number of samples that the HTML replay page keeps of one time series, such as a pod count.
-const MAX_SAMPLES_PER_SERIES: f64 = 2_000.0;
+const MAX_POINTS_PER_TIME_SERIES: f64 = 2_000.0;
 
 /// The replay page's codes for pod lifecycle states, starting with Pending. They must match its JavaScript.
 const POD_STATE_PENDING: u8 = 1;
@@ -56,7 +56,11 @@ pub(super) fn replay_state_changes(trace: &Trace, include_pods: bool, include_et
         let at = round_to_microseconds(record.at.secs_f64());
         let node_change = phases.track_phase_change(at, record).or_else(|| node_state_change(at, &record.fact, trace));
         if include_pods {
-            changes.extend(kube_proxy_or_kubelet_change(at, &record.fact, trace.behind.get(&(index as u32)).copied()));
+            changes.extend(proxy_rules_or_api_connection_change(
+                at,
+                &record.fact,
+                trace.behind.get(&(index as u32)).copied(),
+            ));
         }
         changes.extend(
             node_change
@@ -77,7 +81,7 @@ pub(super) fn replay_state_changes(trace: &Trace, include_pods: bool, include_et
 }
 
 /// The change, if any, in a node's kube-proxy rules or in the API connection of its kubelet or kube-proxy.
-fn kube_proxy_or_kubelet_change(at: f64, fact: &Fact, missed_endpoint_changes: Option<u32>) -> Option<Json> {
+fn proxy_rules_or_api_connection_change(at: f64, fact: &Fact, missed_endpoint_changes: Option<u32>) -> Option<Json> {
     let cut = |node: NodeId, bit: u8, served: bool| json!([at, "cut", node.0, bit, u8::from(!served)]);
     Some(match *fact {
         Fact::RulesProgrammed { node, app } => {
@@ -89,12 +93,12 @@ fn kube_proxy_or_kubelet_change(at: f64, fact: &Fact, missed_endpoint_changes: O
     })
 }
 
-/// Downsamples a long series by keeping only the last value in each of `MAX_SAMPLES_PER_SERIES` equal intervals of the
+/// Downsamples a long series by keeping only the last value in each of `MAX_POINTS_PER_TIME_SERIES` equal intervals of the
 /// run.
 fn downsample<T>(steps: Vec<(f64, T)>, trace: &Trace) -> Vec<(f64, T)> {
-    let min_gap_secs = trace.end.secs_f64() / MAX_SAMPLES_PER_SERIES;
+    let min_gap_secs = trace.end.secs_f64() / MAX_POINTS_PER_TIME_SERIES;
     let mut kept: Vec<(f64, T)> = Vec::new();
-    let has_too_many = steps.len() as f64 > MAX_SAMPLES_PER_SERIES;
+    let has_too_many = steps.len() as f64 > MAX_POINTS_PER_TIME_SERIES;
     for (at, value) in steps {
         match kept.last_mut() {
             Some(last) if has_too_many && (at / min_gap_secs).floor() == (last.0 / min_gap_secs).floor() => {
@@ -251,14 +255,14 @@ struct ReadyPodCounts<'a> {
 
 impl<'a> ReadyPodCounts<'a> {
     fn new(trace: &'a Trace) -> ReadyPodCounts<'a> {
-        let ready = series::ready_at_start(trace);
+        let ready = series::initial_readiness_by_pod(trace);
         let mut pod_counts = ReadyPodCounts {
             trace,
             ready_by_node: BTreeMap::new(),
             ready_by_app: BTreeMap::new(),
             changed_nodes: BTreeSet::new(),
             changed_apps: BTreeSet::new(),
-            emit_interval_secs: (trace.end.secs_f64() / MAX_SAMPLES_PER_SERIES).max(1.0),
+            emit_interval_secs: (trace.end.secs_f64() / MAX_POINTS_PER_TIME_SERIES).max(1.0),
             last_emitted_secs: 0.0,
             ready: vec![false; ready.len()],
         };

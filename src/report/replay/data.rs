@@ -140,10 +140,10 @@ pub(super) fn replay_data(outcome: &Outcome, trace: &Trace, command: &str) -> Re
     };
     ReplayData {
         head: page_header(outcome, trace, command),
-        reasons: outcome.reasons.iter().map(to_replay_reason).collect_vec(),
+        reasons: outcome.reasons.iter().map(verdict_reason_for_html_replay).collect_vec(),
         findings: outcome.findings.iter().map(findings::finding_row).collect_vec(),
-        safe: outcome.safe_workloads.iter().map(findings::to_replay_object).collect_vec(),
-        scope: caveats::labeled_caveat_paragraphs(&outcome.caveats, outcome.verdict)
+        safe: outcome.safe_workloads.iter().map(findings::to_kubernetes_object_ref).collect_vec(),
+        scope: caveats::labeled_verdict_caveat_paragraphs(&outcome.caveats, outcome.verdict)
             .iter()
             .map(|(label, paragraph)| escape_control_chars(&format!("{label}: {paragraph}")))
             .collect_vec(),
@@ -158,13 +158,13 @@ pub(super) fn replay_data(outcome: &Outcome, trace: &Trace, command: &str) -> Re
         masters: trace.masters,
         etcd,
         detail,
-        nodes: replay_nodes(trace),
-        pods: if detail { replay_pods(trace) } else { Vec::new() },
-        apps: replay_workloads(trace),
+        nodes: nodes_for_html_replay(trace),
+        pods: if detail { pods_for_html_replay(trace) } else { Vec::new() },
+        apps: workloads_for_html_replay(trace),
         groups: trace.names.groups.iter().map(|name| escape_control_chars(name)).collect_vec(),
         faults: trace.names.faults.iter().map(|name| escape_control_chars(name)).collect_vec(),
         lanes: lanes.iter().map(rounded_phases).collect_vec(),
-        exposures: series::at_risk_intervals(trace)
+        exposures: series::request_loss_risk_intervals(trace)
             .into_iter()
             .map(|(a, b)| (round_to_microseconds(a), round_to_microseconds(b)))
             .collect_vec(),
@@ -226,7 +226,7 @@ pub(super) fn parse_causal_chain(chain: &[String], fallback: f64) -> Vec<CausalC
     chain.iter().map(step).collect_vec()
 }
 
-fn to_replay_reason(reason: &crate::sim::outcome::Reason) -> VerdictReason {
+fn verdict_reason_for_html_replay(reason: &crate::sim::outcome::Reason) -> VerdictReason {
     VerdictReason {
         law: escape_control_chars(&reason.law),
         at: reason.at_s,
@@ -235,7 +235,7 @@ fn to_replay_reason(reason: &crate::sim::outcome::Reason) -> VerdictReason {
     }
 }
 
-fn replay_nodes(trace: &Trace) -> Vec<ReplayNode> {
+fn nodes_for_html_replay(trace: &Trace) -> Vec<ReplayNode> {
     let (mut launched, mut registered) = (BTreeSet::new(), BTreeSet::new());
     for record in &trace.records {
         match record.fact {
@@ -246,7 +246,7 @@ fn replay_nodes(trace: &Trace) -> Vec<ReplayNode> {
     }
     let oldest_version = versions(trace).map(|(oldest_version, _)| oldest_version);
     let mut ready = vec![0; trace.names.nodes.len()];
-    for (place, _) in series::ready_at_start(trace).iter().enumerate().filter(|(_, ready)| **ready) {
+    for (place, _) in series::initial_readiness_by_pod(trace).iter().enumerate().filter(|(_, ready)| **ready) {
         if let Some(Some(node)) = trace.hosts.get(crate::world::ids::PodId::from_index(place))
             && let Some(count) = ready.get_mut(node.index())
         {
@@ -275,8 +275,8 @@ fn replay_nodes(trace: &Trace) -> Vec<ReplayNode> {
     trace.names.nodes.entries().map(node).collect_vec()
 }
 
-fn replay_pods(trace: &Trace) -> Vec<ReplayPod> {
-    let first = series::ready_at_start(trace);
+fn pods_for_html_replay(trace: &Trace) -> Vec<ReplayPod> {
+    let first = series::initial_readiness_by_pod(trace);
     let pod = |(pod, name): (crate::world::ids::PodId, &String)| ReplayPod {
         name: escape_control_chars(name),
         app: trace.names.app_of.get(pod).map_or(0, |app| app.0),
@@ -286,7 +286,7 @@ fn replay_pods(trace: &Trace) -> Vec<ReplayPod> {
     trace.names.pods.entries().map(pod).collect_vec()
 }
 
-fn replay_workloads(trace: &Trace) -> Vec<ReplayWorkload> {
+fn workloads_for_html_replay(trace: &Trace) -> Vec<ReplayWorkload> {
     let mut proxies: Vec<Vec<u32>> = vec![Vec::new(); trace.names.apps.len()];
     for record in &trace.records {
         if let Fact::RulesProgrammed { node, app } = record.fact

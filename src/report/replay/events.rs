@@ -105,7 +105,7 @@ pub(super) fn is_etcd_event(fact: &Fact) -> bool {
 }
 
 /// The events that the HTML replay page lists, their causal chains, and the number of omitted events.
-pub(super) struct EventList {
+pub(super) struct HtmlReplayEventList {
     /// One JSON array for each listed event: `[time, category, description, index of the event that caused it or -1]`.
     pub(super) events: Vec<Json>,
     /// Maps an event's index to the indices of all events that led to it.
@@ -114,7 +114,7 @@ pub(super) struct EventList {
 }
 
 /// Builds the event list of a run. `include_pods` includes the events of individual pods.
-pub(super) fn event_list(trace: &Trace, include_pods: bool, include_etcd: bool) -> EventList {
+pub(super) fn event_list(trace: &Trace, include_pods: bool, include_etcd: bool) -> HtmlReplayEventList {
     let describe = |record: &Record| match include_etcd || !is_etcd_event(&record.fact) {
         true => tell::fact(&record.fact, &trace.names),
         false => String::new(),
@@ -123,12 +123,12 @@ pub(super) fn event_list(trace: &Trace, include_pods: bool, include_etcd: bool) 
     // records, and only a few thousand are listed.
     let has_description = trace.records.iter().map(|record| !describe(record).is_empty()).collect_vec();
     let chained = causal_chains(trace);
-    let wanted = select_records_to_list(trace, &has_description, include_pods, &chained);
+    let wanted = select_trace_records_to_display(trace, &has_description, include_pods, &chained);
     let list_index_by_record = wanted.iter().enumerate().map(|(place, record)| (*record, place)).collect_map();
-    let nearest = nearest_listed_index_by_event(trace, &list_index_by_record);
+    let nearest = displayed_index_by_sim_event(trace, &list_index_by_record);
     let event = |record: &usize| {
         let of = &trace.records[*record];
-        let cause = match cause_index_in_event_list(of.event, &nearest, trace) {
+        let cause = match displayed_index_of_nearest_cause(of.event, &nearest, trace) {
             NO_CAUSE_EVENT_INDEX => -1,
             place => i64::from(place),
         };
@@ -140,7 +140,7 @@ pub(super) fn event_list(trace: &Trace, include_pods: bool, include_etcd: bool) 
         ])
     };
     let described = has_description.into_iter().filter(|has| *has).count();
-    EventList {
+    HtmlReplayEventList {
         events: wanted.iter().map(event).collect_vec(),
         causal_chains: chained
             .into_iter()
@@ -164,7 +164,7 @@ fn causal_chains(trace: &Trace) -> BTreeMap<usize, Vec<usize>> {
 }
 
 /// Selects the trace records to show in the replay page's event list, and returns their indices.
-fn select_records_to_list(
+fn select_trace_records_to_display(
     trace: &Trace,
     has_description: &[bool],
     include_pods: bool,
@@ -219,7 +219,7 @@ const NO_CAUSE_EVENT_INDEX: u32 = u32::MAX;
 
 /// Maps each simulator event to an index in the HTML replay's event list. An event that is not listed gets the index of
 /// its nearest listed cause.
-fn nearest_listed_index_by_event(trace: &Trace, list_index_by_record: &BTreeMap<usize, usize>) -> Vec<u32> {
+fn displayed_index_by_sim_event(trace: &Trace, list_index_by_record: &BTreeMap<usize, usize>) -> Vec<u32> {
     // If one simulator event produced several listed trace records, this map keeps the list index of the last.
     let list_index_by_event = list_index_by_record
         .iter()
@@ -231,7 +231,7 @@ fn nearest_listed_index_by_event(trace: &Trace, list_index_by_record: &BTreeMap<
     for event in 0..nearest.len() {
         nearest[event] = match list_index_by_event.next_if(|(listed, _)| *listed == event as u64) {
             Some((_, list_index)) => list_index as u32,
-            None => cause_index_in_event_list(event as u64, &nearest, trace),
+            None => displayed_index_of_nearest_cause(event as u64, &nearest, trace),
         };
     }
     nearest
@@ -239,6 +239,6 @@ fn nearest_listed_index_by_event(trace: &Trace, list_index_by_record: &BTreeMap<
 
 /// Returns the index in the HTML replay's event list of the nearest listed event that led to `event`, or
 /// `NO_CAUSE_EVENT_INDEX` if there is none.
-fn cause_index_in_event_list(event: u64, nearest: &[u32], trace: &Trace) -> u32 {
+fn displayed_index_of_nearest_cause(event: u64, nearest: &[u32], trace: &Trace) -> u32 {
     trace.parent(event).and_then(|parent| nearest.get(parent as usize).copied()).unwrap_or(NO_CAUSE_EVENT_INDEX)
 }

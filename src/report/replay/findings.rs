@@ -31,7 +31,7 @@ pub(super) struct KubernetesObjectRef {
     name: String,
 }
 
-pub(super) fn to_replay_object(object: &ObjectName) -> KubernetesObjectRef {
+pub(super) fn to_kubernetes_object_ref(object: &ObjectName) -> KubernetesObjectRef {
     KubernetesObjectRef {
         kind: escape_control_chars(&object.kind),
         namespace: object.namespace.as_deref().map(escape_control_chars),
@@ -41,7 +41,7 @@ pub(super) fn to_replay_object(object: &ObjectName) -> KubernetesObjectRef {
 
 pub(super) fn finding_row(finding: &Finding) -> FindingRow {
     FindingRow {
-        object: to_replay_object(&finding.object),
+        object: to_kubernetes_object_ref(&finding.object),
         severity: finding.severity.name(),
         accepted: finding.accepted,
         location: finding.location.as_deref().map(escape_control_chars),

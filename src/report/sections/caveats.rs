@@ -26,7 +26,7 @@ pub(crate) fn advice_for_undecided_verdict(caveats: &Caveats) -> Option<&'static
 
 /// Whether [`print_caveats_section`] prints anything.
 pub(crate) fn is_caveats_section_printed(caveats: &Caveats, existing_problems: &[String], verdict: Verdict) -> bool {
-    !existing_problems.is_empty() || !labeled_caveat_paragraphs(caveats, verdict).is_empty()
+    !existing_problems.is_empty() || !labeled_verdict_caveat_paragraphs(caveats, verdict).is_empty()
 }
 
 /// Prints the scope of a verdict: unsimulated input, assumed values and problems that predate the upgrade.
@@ -36,7 +36,7 @@ pub(crate) fn print_caveats_section(
     existing_problems: &[String],
     verdict: Verdict,
 ) {
-    for note in non_decisive_caveat_notes(caveats, verdict) {
+    for note in notes_on_caveats_not_affecting_verdict(caveats, verdict) {
         page.paragraph("  ", &note);
     }
     for problem in existing_problems.iter().take(MAX_LISTED_PRE_EXISTING_PROBLEMS) {
@@ -67,18 +67,18 @@ pub(crate) fn print_caveats_section(
 }
 
 /// The unsimulated input and assumed values as labelled paragraphs, for a report that does its own layout.
-pub(crate) fn labeled_caveat_paragraphs(caveats: &Caveats, verdict: Verdict) -> Vec<(&'static str, String)> {
+pub(crate) fn labeled_verdict_caveat_paragraphs(caveats: &Caveats, verdict: Verdict) -> Vec<(&'static str, String)> {
     let open = caveats.open_gaps().map(|gap| ("Gap", gap.warning_text()));
     let accepted =
         caveats.gaps.iter().filter(|gap| gap.accepted).map(|gap| ("Accepted gap", gap.message_with_location()));
     let assumed = caveats.assumptions.iter().filter_map(Assumption::warning).map(|warning| ("Assumed", warning));
-    let notes = non_decisive_caveat_notes(caveats, verdict).into_iter().map(|note| ("Scope", note));
+    let notes = notes_on_caveats_not_affecting_verdict(caveats, verdict).into_iter().map(|note| ("Scope", note));
     open.chain(accepted).chain(assumed).chain(notes).collect_vec()
 }
 
 /// Returns one-line notes on the limitations that did not affect the verdict: values that the importer assumed,
 /// workloads without clients, and manifest fields that are not simulated.
-fn non_decisive_caveat_notes(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
+fn notes_on_caveats_not_affecting_verdict(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
     let mut notes = Vec::new();
     let quiet = caveats.assumptions.iter().filter(|assumption| assumption.consequence.is_none());
     let topic = |assumption: &Assumption| match assumption.values.get("name") {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::winner::{most_frequent_failure, signed_duration};
+use super::winner::{most_common_incomplete_upgrade_ending, signed_duration};
 use crate::base::Collect;
 use crate::prove::compare::{Comparison, FinalState, PairedComparison, VariantResult};
 use crate::prove::drawn::RunEnding;
@@ -59,7 +59,9 @@ impl VariantStatus {
             VariantStatus::Unsafe => "unsafe",
             VariantStatus::Inconclusive if !row.faults_missed.is_empty() => "fault missed",
             VariantStatus::Inconclusive if row.skips_upgrade => "no upgrade",
-            VariantStatus::Inconclusive => most_frequent_failure(row).map_or("undecided", RunEnding::name),
+            VariantStatus::Inconclusive => {
+                most_common_incomplete_upgrade_ending(row).map_or("undecided", RunEnding::name)
+            }
         }
     }
 }
@@ -86,7 +88,7 @@ pub(crate) struct MetricTable {
 }
 
 /// The headings and the definition of a table column. `definition` is empty if the heading explains itself.
-struct Metric {
+struct MetricColumnLabels {
     short_heading: &'static str,
     long_heading: &'static str,
     definition: &'static str,
@@ -94,9 +96,13 @@ struct Metric {
     placeholder: &'static str,
 }
 
-impl Metric {
-    const fn new(short_heading: &'static str, long_heading: &'static str, definition: &'static str) -> Metric {
-        Metric { short_heading, long_heading, definition, placeholder: "-" }
+impl MetricColumnLabels {
+    const fn new(
+        short_heading: &'static str,
+        long_heading: &'static str,
+        definition: &'static str,
+    ) -> MetricColumnLabels {
+        MetricColumnLabels { short_heading, long_heading, definition, placeholder: "-" }
     }
 
     /// Builds the column with one cell for each item, or returns `None` if no item has a value.
@@ -118,7 +124,7 @@ fn build_metric_table(title: &'static str, note: &str, columns: Vec<Option<Metri
 
 /// A variant's median upgrade duration, or how its upgrade ends if it never completes.
 pub(crate) fn median_duration_text(row: &VariantResult) -> String {
-    match most_frequent_failure(row).filter(|_| row.completed == 0) {
+    match most_common_incomplete_upgrade_ending(row).filter(|_| row.completed == 0) {
         Some(ending) => ending.name().to_owned(),
         None => short_length(row.seconds.median),
     }
@@ -126,26 +132,30 @@ pub(crate) fn median_duration_text(row: &VariantResult) -> String {
 
 /// Formats a total that accumulates during a run, such as node-hours, with two decimals. Appends `+` (at least) if one
 /// of the runs in `row` stopped before its upgrade ended.
-pub(crate) fn format_amount_or_lower_bound(row: &VariantResult, amount: f64) -> String {
+pub(crate) fn format_total_with_plus_if_unfinished(row: &VariantResult, amount: f64) -> String {
     format!("{amount:.2}{}", if row.endings.keys().all(|ending| ending.is_final()) { "" } else { "+" })
 }
 
 /// The table of the metrics that the ranking is based on.
 pub(crate) fn ranking_metrics_table(comparison: &Comparison) -> MetricTable {
     let (rows, of_seeds) = (&comparison.rows, |some: u64| Some(format!("{some}/{}", comparison.seeds)));
-    let failed = Metric::new("failed", "Failed", "counts the seeds that violate an objective");
-    let at_risk = Metric::new("at risk", "Time at risk", "is how long a request could have been lost");
-    let p95 = Metric::new("p95", "p95", "is the 95th percentile of the duration");
-    let faults =
-        Metric::new("faults", "Faults fired", "counts the faults that fired during the upgrade, over all seeds");
+    let failed = MetricColumnLabels::new("failed", "Failed", "counts the seeds that violate an objective");
+    let at_risk = MetricColumnLabels::new("at risk", "Time at risk", "is how long a request could have been lost");
+    let p95 = MetricColumnLabels::new("p95", "p95", "is the 95th percentile of the duration");
+    let faults = MetricColumnLabels::new(
+        "faults",
+        "Faults fired",
+        "counts the faults that fired during the upgrade, over all seeds",
+    );
     let has_faults = rows.iter().any(|row| row.faults_fired > 0 || !row.faults_missed.is_empty());
     let columns = vec![
         failed.column(rows, |row| of_seeds(row.refuted)),
-        Metric::new("complete", "Completed", "").column(rows, |row| of_seeds(row.completed)),
+        MetricColumnLabels::new("complete", "Completed", "").column(rows, |row| of_seeds(row.completed)),
         faults.column(rows, |row| has_faults.then(|| format_count(row.faults_fired))),
-        Metric::new("lost", "Requests lost", "").column(rows, |row| Some(format_count(row.lost.median as u64))),
+        MetricColumnLabels::new("lost", "Requests lost", "")
+            .column(rows, |row| Some(format_count(row.lost.median as u64))),
         at_risk.column(rows, |row| Some(short_length(row.exposed_s.median))),
-        Metric::new("duration", "Duration", "").column(rows, |row| Some(median_duration_text(row))),
+        MetricColumnLabels::new("duration", "Duration", "").column(rows, |row| Some(median_duration_text(row))),
         p95.column(rows, |row| (row.completed > 0).then(|| short_length(row.seconds.high))),
     ];
     let note = "Requests and times are medians. Only a completed upgrade has a duration.";
@@ -154,13 +164,14 @@ pub(crate) fn ranking_metrics_table(comparison: &Comparison) -> MetricTable {
 
 /// The table of flaws and residual risks (avoidable and unavoidable harm from faults). It has no columns unless that
 /// harm was measured.
-pub(crate) fn risks_table(comparison: &Comparison) -> MetricTable {
+pub(crate) fn fault_risk_comparison_table(comparison: &Comparison) -> MetricTable {
     let rows = &comparison.rows;
     let odds =
         |chance: Option<Chance>| chance.map_or_else(|| "none".to_owned(), |it| risk_text::format_odds(it.chance));
-    let flaws = Metric::new("flaws", "Flaws", "counts the ways in which one fault does avoidable harm");
-    let of_flaw = Metric::new("flaw chance", "Chance of a flaw", "is the chance of such harm per upgrade");
-    let residual = Metric::new("residual chance", "Chance of a residual risk", "is that of harm that no plan avoids");
+    let flaws = MetricColumnLabels::new("flaws", "Flaws", "counts the ways in which one fault does avoidable harm");
+    let of_flaw = MetricColumnLabels::new("flaw chance", "Chance of a flaw", "is the chance of such harm per upgrade");
+    let residual =
+        MetricColumnLabels::new("residual chance", "Chance of a residual risk", "is that of harm that no plan avoids");
     let columns = vec![
         flaws.column(rows, |row| Some(format_count(row.risk.as_ref()?.flaws.len() as u64))),
         of_flaw.column(rows, |row| Some(odds(row.risk.as_ref()?.flaw_total))),
@@ -174,17 +185,23 @@ pub(crate) fn risks_table(comparison: &Comparison) -> MetricTable {
 /// The comparison table of maintenance windows used, extra capacity and its price.
 pub(crate) fn costs_table(comparison: &Comparison) -> MetricTable {
     let rows = &comparison.rows;
-    let windows =
-        Metric::new("windows", "Windows", "is the number of maintenance windows needed at the 95th percentile");
-    let peak =
-        Metric::new("peak nodes", "Peak extra nodes", "is the most nodes above the normal cluster size in any run");
-    let hours = Metric::new("node-hours", "Extra node-hours", "is the mean use above that size");
-    let cost = Metric::new("cost", "Cost", "is the price of those node-hours");
+    let windows = MetricColumnLabels::new(
+        "windows",
+        "Windows",
+        "is the number of maintenance windows needed at the 95th percentile",
+    );
+    let peak = MetricColumnLabels::new(
+        "peak nodes",
+        "Peak extra nodes",
+        "is the most nodes above the normal cluster size in any run",
+    );
+    let hours = MetricColumnLabels::new("node-hours", "Extra node-hours", "is the mean use above that size");
+    let cost = MetricColumnLabels::new("cost", "Cost", "is the price of those node-hours");
     let columns = vec![
         windows.column(rows, |row| row.maintenance_windows.map(format_count)),
         peak.column(rows, |row| Some(format_count(row.peak_extra_nodes))),
-        hours.column(rows, |row| Some(format_amount_or_lower_bound(row, row.extra_node_hours))),
-        cost.column(rows, |row| row.extra_cost.map(|cost| format_amount_or_lower_bound(row, cost))),
+        hours.column(rows, |row| Some(format_total_with_plus_if_unfinished(row, row.extra_node_hours))),
+        cost.column(rows, |row| row.extra_cost.map(|cost| format_total_with_plus_if_unfinished(row, cost))),
     ];
     let never_ends = rows.iter().any(|row| row.endings.keys().any(|ending| !ending.is_final()));
     let note = "\"+\" marks an upgrade that never ends, and is counted only until the simulation stops.";
@@ -199,22 +216,24 @@ pub(crate) fn ranking_and_costs_table(comparison: &Comparison) -> MetricTable {
 }
 
 /// The comparison table that shows how close each variant came to an outage.
-pub(crate) fn safety_margins_table(comparison: &Comparison) -> MetricTable {
+pub(crate) fn outage_margin_comparison_table(comparison: &Comparison) -> MetricTable {
     let rows = &comparison.rows;
-    let tolerance = Metric::new(
+    let tolerance = MetricColumnLabels::new(
         "tolerance",
         "etcd tolerance",
         "is the lowest number of further etcd members that could have failed (negative if quorum was lost)",
     );
-    let gap = Metric::new("API gap", "API gap", "is the longest API server outage");
-    let moves = Metric::new("moves/pod", "Moves per pod", "is the number of replacement pods created per pod");
-    let ready = Metric::new("min ready", "Lowest Ready share", "is the lowest share of Ready pods in any workload");
-    let no_return = Metric::new(
+    let gap = MetricColumnLabels::new("API gap", "API gap", "is the longest API server outage");
+    let moves =
+        MetricColumnLabels::new("moves/pod", "Moves per pod", "is the number of replacement pods created per pod");
+    let ready =
+        MetricColumnLabels::new("min ready", "Lowest Ready share", "is the lowest share of Ready pods in any workload");
+    let no_return = MetricColumnLabels::new(
         "no return",
         "Point of no return",
         "is the time until a control-plane node runs the new version and cannot be rolled back",
     );
-    let hidden_if_managed = |metric| Metric { placeholder: NOT_OBSERVABLE_CELL_TEXT, ..metric };
+    let hidden_if_managed = |metric| MetricColumnLabels { placeholder: NOT_OBSERVABLE_CELL_TEXT, ..metric };
     let columns = vec![
         hidden_if_managed(tolerance).column(rows, |row| row.quorum_margin.map(|margin| format!("{margin:+}"))),
         hidden_if_managed(gap).column(rows, |row| row.api_gap_s.map(short_length)),
@@ -234,16 +253,20 @@ pub(crate) fn same_seed_comparison_table(comparison: &Comparison) -> MetricTable
     let range = |interval: Option<(f64, f64)>| {
         interval.map(|(low, high)| format!("{}..{}", signed_duration(low), signed_duration(high)))
     };
-    let worse = Metric::new("worse", "Worse", "counts the seeds that refute this variant but not the first");
-    let better = Metric::new("better", "Better", "counts the reverse");
-    let p =
-        Metric::new("p", "p", "is the p-value of that difference (exact McNemar test, Holm-corrected over all pairs)");
+    let worse =
+        MetricColumnLabels::new("worse", "Worse", "counts the seeds that refute this variant but not the first");
+    let better = MetricColumnLabels::new("better", "Better", "counts the reverse");
+    let p = MetricColumnLabels::new(
+        "p",
+        "p",
+        "is the p-value of that difference (exact McNemar test, Holm-corrected over all pairs)",
+    );
     let columns = vec![
         worse.column(pairs, |pair: &PairedComparison| Some(format_count(pair.only.1))),
         better.column(pairs, |pair| Some(format_count(pair.only.0))),
         p.column(pairs, |pair| Some(format!("{:.3}", pair.p))),
-        Metric::new("at risk", "Time at risk", "").column(pairs, |pair| range(pair.exposed_s)),
-        Metric::new("duration", "Duration", "").column(pairs, |pair| range(pair.seconds)),
+        MetricColumnLabels::new("at risk", "Time at risk", "").column(pairs, |pair| range(pair.exposed_s)),
+        MetricColumnLabels::new("duration", "Duration", "").column(pairs, |pair| range(pair.seconds)),
     ];
     let note = format!(
         "Times are median differences from the first variant, each with its own {} confidence interval.",
@@ -259,7 +282,7 @@ pub(crate) fn confidence_percent_text(comparison: &Comparison) -> String {
 
 impl MetricTable {
     /// The table's note and the definitions of its columns. `heading` gives the name to use for each column.
-    pub(crate) fn legend(&self, heading: fn(&MetricColumn) -> &'static str) -> String {
+    pub(crate) fn column_definitions_text(&self, heading: fn(&MetricColumn) -> &'static str) -> String {
         let definitions = self.columns.iter().filter_map(|it| Some(format!("\"{}\" {}.", heading(it), it.definition?)));
         definitions.chain([self.note.clone()]).collect_vec().join(" ").trim_end().to_owned()
     }
@@ -302,7 +325,7 @@ pub(crate) fn labeled_assumptions(comparison: &Comparison) -> Vec<(&'static str,
 
 /// The labelled notes of the Assumptions section in a comparison's Markdown and HTML reports.
 pub(crate) fn assumptions_section_notes(comparison: &Comparison) -> Vec<(&'static str, String)> {
-    let mut notes = caveats::labeled_caveat_paragraphs(&comparison.caveats, comparison.verdict());
+    let mut notes = caveats::labeled_verdict_caveat_paragraphs(&comparison.caveats, comparison.verdict());
     notes.extend(labeled_assumptions(comparison));
     notes.extend(comparison.existing_problems.iter().map(|problem| ("Before the upgrade", problem.clone())));
     notes
@@ -316,7 +339,8 @@ pub(crate) fn variant_detail_lines(row: &VariantResult, seeds: u64) -> Vec<Strin
     }
     let flaws = row.risk.as_ref().map_or(&[][..], |risk| &risk.flaws);
     for flaw in flaws.iter().take(MAX_FLAWS_LISTED_PER_VARIANT) {
-        let exposure = risk_text::vulnerable_time_window_text(flaw).map(|exposure| format!(": window {exposure}"));
+        let exposure =
+            risk_text::describe_fault_vulnerability_window(flaw).map(|exposure| format!(": window {exposure}"));
         lines.push(format!("flaw: {}{}", flaw.title, exposure.unwrap_or_default()));
     }
     if let more @ 1.. = flaws.len().saturating_sub(MAX_FLAWS_LISTED_PER_VARIANT) {

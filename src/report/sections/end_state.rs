@@ -35,7 +35,7 @@ pub(crate) const fn upgrade_result_label(result: UpgradeResult) -> &'static str 
 }
 
 /// Prints the maintenance windows and extra capacity used and, if the upgrade did not complete, the state of the nodes.
-pub(crate) fn print_end_state_section(page: &mut Page, outcome: &Outcome) {
+pub(crate) fn print_capacity_used_and_node_states(page: &mut Page, outcome: &Outcome) {
     if let Some(windows) = outcome.upgrade.maintenance_windows {
         page.line(&format!("  maintenance windows used: {}", format_count(windows)));
     }

@@ -85,7 +85,7 @@ fn severity_label(finding: &Finding) -> (Tone, &'static str) {
     }
 }
 
-fn lost_requests_suffix(finding: &Finding, listing: FindingListOptions) -> String {
+fn format_lost_request_count_suffix(finding: &Finding, listing: FindingListOptions) -> String {
     match finding.lost {
         1.. if listing.shows_lost_requests => format!(" ({} lost)", format_count(finding.lost)),
         _ => String::new(),
@@ -94,19 +94,19 @@ fn lost_requests_suffix(finding: &Finding, listing: FindingListOptions) -> Strin
 
 fn print_finding(page: &mut Page, finding: &Finding, listing: FindingListOptions) {
     let (tone, label) = severity_label(finding);
-    let title = finding.title() + &lost_requests_suffix(finding, listing);
+    let title = finding.title() + &format_lost_request_count_suffix(finding, listing);
     print_title_with_location(page, tone, label, &title, finding);
     if finding.accepted && !finding.is_tolerated {
         let note = format!("Accepted as {}, so it does not affect the verdict.", finding.id);
         return page.paragraph(FINDING_DETAIL_INDENT, &note);
     }
     page.paragraph(FINDING_DETAIL_INDENT, &finding.description());
-    page.paragraph(FINDING_DETAIL_INDENT, &fix_text(&[finding]));
+    page.paragraph(FINDING_DETAIL_INDENT, &format_suggested_fix(&[finding]));
 }
 
 /// Formats the fix that `findings` share as `Fix: ...`. If the fix is to accept the problem, adds the `--accept ID`
 /// option that does so.
-fn fix_text(findings: &[&Finding]) -> String {
+fn format_suggested_fix(findings: &[&Finding]) -> String {
     let accept = match findings {
         [first, ..] if !first.suggests_accepting() => String::new(),
         [only] => format!(" with --accept {}", only.id),
@@ -121,11 +121,15 @@ fn print_finding_group(page: &mut Page, group: &[&Finding], shown: usize, listin
     let what = if first.accepted { "Their findings are accepted." } else { first.explanation };
     page.styled_paragraph(tone, label, &format!("{}. {what}", counted(group.len() as u64, "workload")));
     if !first.accepted {
-        page.paragraph(FINDING_DETAIL_INDENT, &fix_text(group));
+        page.paragraph(FINDING_DETAIL_INDENT, &format_suggested_fix(group));
     }
     for finding in group.iter().take(shown) {
-        let title =
-            format!("{}: {}{}", finding.object.qualified(), finding.problem, lost_requests_suffix(finding, listing));
+        let title = format!(
+            "{}: {}{}",
+            finding.object.qualified(),
+            finding.problem,
+            format_lost_request_count_suffix(finding, listing)
+        );
         print_title_with_location(page, Tone::Dim, "        - ", &title, finding);
         if !finding.affects.is_empty() && first.severity == Severity::Outage && shown > MAX_FINDINGS_LISTED_PER_CAUSE {
             let named = finding.affects.iter().take(MAX_FINDINGS_LISTED_PER_CAUSE).map(String::as_str).collect_vec();

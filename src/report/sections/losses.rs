@@ -21,7 +21,7 @@ pub(crate) fn print_requests_section(page: &mut Page, outcome: &Outcome) {
     if requests.lost == 0 && requests.exposed_s <= 0.0 {
         let sent = format_count(requests.sent);
         page.heading("REQUESTS", &format!("{sent} sent, none lost, never at risk of dropping requests"));
-        print_latency_and_unfinished(page, outcome);
+        print_latency_and_unfinished_requests(page, outcome);
         return;
     }
     let share = 100.0 * requests.lost as f64 / (requests.sent.max(1)) as f64;
@@ -47,7 +47,7 @@ pub(crate) fn print_requests_section(page: &mut Page, outcome: &Outcome) {
     if requests.by_client.len() > 1 {
         print_loss_breakdown(page, "by client", &requests.by_client);
     }
-    print_latency_and_unfinished(page, outcome);
+    print_latency_and_unfinished_requests(page, outcome);
 }
 
 /// Describes a cause of request loss. Returns an empty string for an unknown cause.
@@ -76,7 +76,7 @@ fn print_loss_breakdown(page: &mut Page, heading: &str, shares: &BTreeMap<String
     page.append_omitted_count("               ", hit.len().saturating_sub(MAX_LOSS_BREAKDOWN_ROWS), "");
 }
 
-fn print_latency_and_unfinished(page: &mut Page, outcome: &Outcome) {
+fn print_latency_and_unfinished_requests(page: &mut Page, outcome: &Outcome) {
     let requests = &outcome.requests;
     let latency = requests.latency_s;
     if requests.ok > 0 {

@@ -133,16 +133,16 @@ pub(crate) fn phase_bars(steps: &[Step], end: f64) -> Vec<PhaseBar<'_>> {
 mod tests {
     use super::*;
 
-    fn test_step(unit: &str, phase: &str, start_s: f64, end_s: Option<f64>) -> Step {
+    fn make_upgrade_step(unit: &str, phase: &str, start_s: f64, end_s: Option<f64>) -> Step {
         Step { unit: unit.to_owned(), phase: phase.to_owned(), start_s, end_s }
     }
 
     #[test]
     fn bar_cell_shows_the_phase_that_covers_most_of_its_time() {
         let steps = [
-            test_step("n1", "draining", 0.0, Some(20.0)),
-            test_step("n1", "booting", 20.0, Some(46.0)),
-            test_step("n2", "draining", 40.0, None),
+            make_upgrade_step("n1", "draining", 0.0, Some(20.0)),
+            make_upgrade_step("n1", "booting", 20.0, Some(46.0)),
+            make_upgrade_step("n2", "draining", 40.0, None),
         ];
         let bars = phase_bars(&steps, 46.0);
         assert_eq!(bars.len(), 2);

@@ -7,9 +7,9 @@ use crate::sim::outcome::Reason;
 
 const MAX_LISTED_VIOLATIONS: usize = 6;
 /// The number of events printed from the start of a causal chain that is too long to print in full.
-const CAUSAL_CHAIN_HEAD_EVENT_COUNT: usize = 3;
+const CAUSAL_CHAIN_EVENTS_SHOWN_AT_START: usize = 3;
 /// The number of events printed from the end of a causal chain that is too long to print in full.
-const CAUSAL_CHAIN_TAIL_EVENT_COUNT: usize = 5;
+const CAUSAL_CHAIN_EVENTS_SHOWN_AT_END: usize = 5;
 
 /// Returns the reasons for a run's verdict, without those that only report unsimulated input or assumed values. Those
 /// come last in `outcome.reasons`, and reports show them separately.
@@ -29,11 +29,14 @@ pub(crate) fn print_causal_chain(page: &mut Page, outcome: &Outcome) {
     let Some((title, chain)) = chains.find(|(_, chain)| !chain.is_empty()) else { return };
     page.blank_line();
     page.styled_paragraph(Tone::Heading, "WHY  ", &title);
-    let left_out = chain.len().saturating_sub(CAUSAL_CHAIN_HEAD_EVENT_COUNT + CAUSAL_CHAIN_TAIL_EVENT_COUNT);
+    let left_out = chain.len().saturating_sub(CAUSAL_CHAIN_EVENTS_SHOWN_AT_START + CAUSAL_CHAIN_EVENTS_SHOWN_AT_END);
     for (index, line) in chain.iter().enumerate() {
-        match left_out > 1 && (CAUSAL_CHAIN_HEAD_EVENT_COUNT..CAUSAL_CHAIN_HEAD_EVENT_COUNT + left_out).contains(&index)
+        match left_out > 1
+            && (CAUSAL_CHAIN_EVENTS_SHOWN_AT_START..CAUSAL_CHAIN_EVENTS_SHOWN_AT_START + left_out).contains(&index)
         {
-            true if index == CAUSAL_CHAIN_HEAD_EVENT_COUNT => page.append_omitted_count("    ", left_out, " events"),
+            true if index == CAUSAL_CHAIN_EVENTS_SHOWN_AT_START => {
+                page.append_omitted_count("    ", left_out, " events")
+            }
             true => {}
             false => page.paragraph(if index == 0 { "    " } else { "  → " }, &reformat_timestamp(line)),
         }

@@ -11,9 +11,9 @@ use crate::sim::outcome::Verdict;
 
 /// How many upgrade plan flaws (ways in which a fault does avoidable harm) a report describes in full. The rest get one
 /// line each.
-const MAX_FLAWS_DESCRIBED_IN_FULL: usize = 4;
+const MAX_PLAN_FLAWS_DESCRIBED_IN_FULL: usize = 4;
 /// The most entries in each of the lists of avoidable harm (flaws) and unavoidable harm (residual risks).
-const MAX_LISTED_RISKS: usize = 12;
+const MAX_FAULT_RISKS_PER_REPORT_LIST: usize = 12;
 /// The most fault kinds that are named for one flaw (avoidable harm from a fault).
 const MAX_FAULT_KINDS_LISTED_PER_FLAW: usize = 4;
 /// Probabilities from this value up are printed as percentages, and lower ones as `1 in N`.
@@ -72,37 +72,39 @@ pub(crate) fn skipped_fault_injections_note(proof: &Proof) -> Option<String> {
     })
 }
 
-pub(crate) fn print_plan_flaws(page: &mut Page, proof: &Proof) {
+pub(crate) fn print_avoidable_fault_risks(page: &mut Page, proof: &Proof) {
     let flaws = &proof.risks.flaws;
     if flaws.is_empty() {
         return;
     }
     page.heading("FLAWS", "harm that the plan can avoid");
-    for (index, flaw) in flaws.iter().take(MAX_LISTED_RISKS).enumerate() {
+    for (index, flaw) in flaws.iter().take(MAX_FAULT_RISKS_PER_REPORT_LIST).enumerate() {
         page.styled_line(Tone::Failure, "  ✗ ", &flaw.title);
-        for (label, text) in flaw_detail_paragraphs(flaw).iter().filter(|_| index < MAX_FLAWS_DESCRIBED_IN_FULL) {
+        for (label, text) in
+            plan_flaw_detail_paragraphs(flaw).iter().filter(|_| index < MAX_PLAN_FLAWS_DESCRIBED_IN_FULL)
+        {
             page.paragraph(&format!("    {:<8}", format!("{label}:")), text);
         }
     }
-    page.append_omitted_count("  ", flaws.len().saturating_sub(MAX_LISTED_RISKS), " in the JSON result");
+    page.append_omitted_count("  ", flaws.len().saturating_sub(MAX_FAULT_RISKS_PER_REPORT_LIST), " in the JSON result");
     if proof.risks.residual_risks.is_empty() {
-        failure_rate_note(proof).iter().for_each(|text| page.paragraph("  ", text));
+        assumed_fault_rate_footnote(proof).iter().for_each(|text| page.paragraph("  ", text));
     }
 }
 
-pub(crate) fn print_residual_risks(page: &mut Page, proof: &Proof) {
+pub(crate) fn print_unavoidable_fault_risks(page: &mut Page, proof: &Proof) {
     let risks = &proof.risks.residual_risks;
     if risks.is_empty() {
         return;
     }
     let effect = if proof.caveats.strict { "--strict rejects them" } else { "they do not refute the plan" };
     page.heading("RESIDUAL RISKS", &format!("harm that the plan does not cause; {effect}"));
-    for risk in risks.iter().take(MAX_LISTED_RISKS) {
+    for risk in risks.iter().take(MAX_FAULT_RISKS_PER_REPORT_LIST) {
         page.styled_line(Tone::Warning, "  ! ", &risk.title);
         page.paragraph("    worst:  ", &describe_worst_run_impact(risk));
-        vulnerable_time_window_text(risk).iter().for_each(|text| page.paragraph("    window: ", text));
+        describe_fault_vulnerability_window(risk).iter().for_each(|text| page.paragraph("    window: ", text));
     }
-    page.append_omitted_count("  ", risks.len().saturating_sub(MAX_LISTED_RISKS), " in the JSON result");
+    page.append_omitted_count("  ", risks.len().saturating_sub(MAX_FAULT_RISKS_PER_REPORT_LIST), " in the JSON result");
     page.blank_line();
     let mut reasons: Vec<&str> = Vec::new();
     for reason in risks.iter().map(|risk| risk.explanation.as_str()) {
@@ -111,11 +113,11 @@ pub(crate) fn print_residual_risks(page: &mut Page, proof: &Proof) {
         }
     }
     page.paragraph("  ", &reasons.join(" "));
-    failure_rate_note(proof).iter().for_each(|text| page.paragraph("  ", text));
+    assumed_fault_rate_footnote(proof).iter().for_each(|text| page.paragraph("  ", text));
 }
 
 /// The labelled paragraphs that describe a flaw (avoidable harm from a fault).
-pub(crate) fn flaw_detail_paragraphs(flaw: &Risk) -> Vec<(&'static str, String)> {
+pub(crate) fn plan_flaw_detail_paragraphs(flaw: &Risk) -> Vec<(&'static str, String)> {
     let kinds =
         flaw.by_fault.iter().take(MAX_FAULT_KINDS_LISTED_PER_FLAW).map(|trigger| trigger.kind.as_str()).collect_vec();
     let more =
@@ -127,13 +129,13 @@ pub(crate) fn flaw_detail_paragraphs(flaw: &Risk) -> Vec<(&'static str, String)>
         ("why", flaw.explanation.clone()),
         ("faults", kinds),
         ("worst", describe_worst_run_impact(flaw)),
-        ("window", vulnerable_time_window_text(flaw).unwrap_or_default()),
-        ("fix", flaw.fix.as_ref().map(fix_text).unwrap_or_default()),
+        ("window", describe_fault_vulnerability_window(flaw).unwrap_or_default()),
+        ("fix", flaw.fix.as_ref().map(format_fix_with_test_status).unwrap_or_default()),
     ];
     all.into_iter().filter(|(_, text)| !text.is_empty()).collect_vec()
 }
 
-fn fix_text(fix: &FlawFix) -> String {
+fn format_fix_with_test_status(fix: &FlawFix) -> String {
     format!("{} ({})", fix.description, if fix.tested { "tested" } else { "not confirmed" })
 }
 
@@ -161,7 +163,7 @@ pub(crate) fn describe_worst_run_impact(risk: &Risk) -> String {
 
 /// Describes for how many seconds of the upgrade a fault would cause the harm in `risk`, and the chance that this
 /// happens in one upgrade. `None` if these were not measured.
-pub(crate) fn vulnerable_time_window_text(risk: &Risk) -> Option<String> {
+pub(crate) fn describe_fault_vulnerability_window(risk: &Risk) -> Option<String> {
     let TriggeringFault { kind, window, .. } = risk.by_fault.first()?;
     let window = window.as_ref()?;
     let seconds = match (window.hits, risk.window_s) {
@@ -212,7 +214,7 @@ pub(crate) fn describe_fault_rate(rate: FailureRate) -> String {
 
 /// Returns a footnote that defines the report's term "window" and states the fault rate that its probabilities assume.
 /// `None` if the proof has no probabilities.
-pub(crate) fn failure_rate_note(proof: &Proof) -> Option<String> {
+pub(crate) fn assumed_fault_rate_footnote(proof: &Proof) -> Option<String> {
     proof.risks.flaw_total.or(proof.risks.residual_total)?;
     Some(format!(
         "A window is the time in which a fault has this effect, summed over its targets. Chances assume that {}, and \

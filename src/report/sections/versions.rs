@@ -24,10 +24,10 @@ struct NodeRegistrations {
 }
 
 /// Node registrations by node group and Kubernetes version.
-type RegistrationsByGroup = BTreeMap<String, BTreeMap<Version, NodeRegistrations>>;
+type NodeRegistrationsByPoolAndVersion = BTreeMap<String, BTreeMap<Version, NodeRegistrations>>;
 
-fn registrations_by_group(trace: &Trace) -> RegistrationsByGroup {
-    let mut by_group = RegistrationsByGroup::new();
+fn node_registrations_by_pool_and_version(trace: &Trace) -> NodeRegistrationsByPoolAndVersion {
+    let mut by_group = NodeRegistrationsByPoolAndVersion::new();
     for record in &trace.records {
         let Fact::NodeRegistered { node, version } = record.fact else { continue };
         let Some(group) = node_group_name(trace, node) else { continue };
@@ -67,7 +67,11 @@ fn final_versions(trace: &Trace, initial: Version) -> BTreeMap<NodeId, Version> 
 }
 
 /// How many nodes reached a version, and when. `outdated_nodes` is the number of other nodes still on an older version.
-fn version_progress_text(version: Version, registrations: &NodeRegistrations, outdated_nodes: usize) -> String {
+fn describe_nodes_reaching_version(
+    version: Version,
+    registrations: &NodeRegistrations,
+    outdated_nodes: usize,
+) -> String {
     let reached = registrations.nodes.len();
     let all = counted((reached + outdated_nodes) as u64, "node");
     let nodes = if outdated_nodes == 0 { all } else { format!("{reached} of {all}") };
@@ -88,7 +92,7 @@ pub(crate) fn pool_name_from_node_label(label: &str) -> &str {
 /// Prints the VERSIONS section, unless all nodes ran the same version throughout.
 pub(crate) fn print_versions_section(page: &mut Page, trace: &Trace) {
     let Some((start_version, to)) = versions(trace).filter(|(start_version, to)| start_version != to) else { return };
-    let (by_group, at_end) = (registrations_by_group(trace), final_versions(trace, start_version));
+    let (by_group, at_end) = (node_registrations_by_pool_and_version(trace), final_versions(trace, start_version));
     page.heading("VERSIONS", &format!("upgrading from {start_version}"));
     let masters_first = by_group
         .iter()
@@ -98,7 +102,7 @@ pub(crate) fn print_versions_section(page: &mut Page, trace: &Trace) {
         let describe_version = |(version, arrivals): (&Version, &NodeRegistrations)| {
             let older = at_end.iter().filter(|(node, own)| **own < *version && !arrivals.nodes.contains(*node));
             let behind = older.filter(|(node, _)| node_group_name(trace, **node) == Some(name.as_str())).count();
-            version_progress_text(*version, arrivals, behind)
+            describe_nodes_reaching_version(*version, arrivals, behind)
         };
         // Describe only the versions newer than the starting version, because a node that rejoins at the old version
         // was not upgraded.

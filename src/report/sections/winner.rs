@@ -37,7 +37,9 @@ pub(crate) fn ranking_reason_sentences(comparison: &Comparison) -> Vec<String> {
         if comparison.winner.is_some() { "It".to_owned() } else { format!("{} ranks first. It", first.label) };
     let mut sentences = vec![format!("{subject} {}.", variant_result_phrase(first, comparison.seeds))];
     sentences.extend(first.risk.as_ref().map(|risk| match risk.flaw_total {
-        Some(chance) => format!("With one fault it still has {}.", flaw_count_and_chance(risk.flaws.len(), chance)),
+        Some(chance) => {
+            format!("With one fault it still has {}.", format_plan_flaw_count_and_chance(risk.flaws.len(), chance))
+        }
         None => match comparison.fault_kinds[..] {
             [kind] => format!("With one {kind} fault it has no flaw."),
             ref kinds => format!("With one fault of the {} tested kinds it has no flaw.", kinds.len()),
@@ -62,8 +64,10 @@ pub(crate) fn ranking_reason_sentences(comparison: &Comparison) -> Vec<String> {
         let remedy = if lead.chance_interval.is_some() { "A lower --bound" } else { "More seeds" };
         sentences.push(format!("{remedy} may separate them."));
     }
-    sentences.extend(cheaper_variant_note(comparison, first));
-    sentences.extend(higher_etcd_tolerance_note(comparison, first).filter(|_| comparison.failure_rate.is_none()));
+    sentences.extend(note_on_variant_cheaper_than_winner(comparison, first));
+    sentences.extend(
+        note_on_variant_with_safer_etcd_quorum(comparison, first).filter(|_| comparison.failure_rate.is_none()),
+    );
     sentences
 }
 
@@ -122,7 +126,7 @@ fn variant_result_phrase(row: &VariantResult, seeds: u64) -> String {
         refuted => format!("violates {} {}", violated_objectives(row), seeds_phrase(refuted, seeds)),
     };
     if row.completed == 0 {
-        let ending = most_frequent_failure(row).map_or("", RunEnding::name);
+        let ending = most_common_incomplete_upgrade_ending(row).map_or("", RunEnding::name);
         return format!("{objectives}, and its upgrade ends as \"{ending}\"");
     }
     let partly = if row.completed < seeds { format!(" {}", seeds_phrase(row.completed, seeds)) } else { String::new() };
@@ -144,7 +148,7 @@ fn violated_objectives(row: &VariantResult) -> String {
 }
 
 /// The most frequent way in which a variant's upgrade ends without completing.
-pub(crate) fn most_frequent_failure(row: &VariantResult) -> Option<RunEnding> {
+pub(crate) fn most_common_incomplete_upgrade_ending(row: &VariantResult) -> Option<RunEnding> {
     let failures = row.endings.iter().filter(|(ending, _)| **ending != RunEnding::Completed);
     failures.max_by_key(|(_, seeds)| **seeds).map(|(ending, _)| *ending)
 }
@@ -165,7 +169,7 @@ fn why_ranked_lower(row: &VariantResult, lead: &Difference, seeds: u64) -> Optio
         }
         ComparedMetric::FlawChance => {
             let risk = row.risk.as_ref()?;
-            Some(format!("has {}", flaw_count_and_chance(risk.flaws.len(), risk.flaw_total?)))
+            Some(format!("has {}", format_plan_flaw_count_and_chance(risk.flaws.len(), risk.flaw_total?)))
         }
         ComparedMetric::ResidualChance => {
             let chance = risk_text::format_chance_with_interval(row.risk.as_ref()?.residual_total?);
@@ -174,14 +178,14 @@ fn why_ranked_lower(row: &VariantResult, lead: &Difference, seeds: u64) -> Optio
     }
 }
 
-fn flaw_count_and_chance(flaw_count: usize, chance: Chance) -> String {
+fn format_plan_flaw_count_and_chance(flaw_count: usize, chance: Chance) -> String {
     let chance = risk_text::format_chance_with_interval(chance);
     format!("{}, with a chance per upgrade of {chance}", counted(flaw_count as u64, "flaw"))
 }
 
 /// Returns a note that names the safe scenario with the fewest extra node-hours in a comparison, if the top-ranked
 /// scenario, `first`, needs noticeably more.
-fn cheaper_variant_note(comparison: &Comparison, first: &VariantResult) -> Option<String> {
+fn note_on_variant_cheaper_than_winner(comparison: &Comparison, first: &VariantResult) -> Option<String> {
     /// A scenario counts as cheaper if it needs less than this fraction of the top-ranked scenario's extra node-hours.
     /// The threshold is an estimate.
     const CHEAPER_VARIANT_MAX_COST_RATIO: f64 = 0.9;
@@ -208,7 +212,7 @@ fn cheaper_variant_note(comparison: &Comparison, first: &VariantResult) -> Optio
 
 /// Returns a note that names the best-ranked safe scenario in a comparison that keeps a higher etcd failure tolerance
 /// than the top-ranked scenario, `first`.
-fn higher_etcd_tolerance_note(comparison: &Comparison, first: &VariantResult) -> Option<String> {
+fn note_on_variant_with_safer_etcd_quorum(comparison: &Comparison, first: &VariantResult) -> Option<String> {
     let top_tolerance = first.quorum_margin?;
     let is_safe =
         |row: &&VariantResult| row.passes_on_every_seed() && row.seeds_with_completed_upgrade() == comparison.seeds;
@@ -223,14 +227,16 @@ fn higher_etcd_tolerance_note(comparison: &Comparison, first: &VariantResult) ->
 /// Explains why a variant is tied with the top-ranked variant, and lists their significant differences.
 fn describe_variant_tie(comparison: &Comparison, tie: &Tie) -> String {
     let label = comparison.rows.iter().rfind(|row| row.name == tie.name).map_or(&tie.name, |row| &row.label);
-    let reason =
-        tie.ranked_by.as_ref().map_or_else(|| "all ranking criteria are equal".to_owned(), describe_insignificant_lead);
+    let reason = tie
+        .ranked_by
+        .as_ref()
+        .map_or_else(|| "all ranking criteria are equal".to_owned(), describe_insignificant_difference);
     let differs = tie.differs.iter().filter_map(describe_significant_difference).collect_vec();
     let differs = if differs.is_empty() { String::new() } else { format!(" It {}.", listed(&differs)) };
     format!("{label} is tied with it: {reason}.{differs}")
 }
 
-fn describe_insignificant_lead(difference: &Difference) -> String {
+fn describe_insignificant_difference(difference: &Difference) -> String {
     let too_few = |fewer: &str| format!("it {fewer} on fewer seeds, but the difference is not significant");
     let figure = match difference.figure {
         ComparedMetric::Refuted => return too_few("meets the objectives"),

@@ -24,7 +24,7 @@ pub fn render(advice: &Advice, style: &Style) -> String {
 /// Renders the suggested fixes for a terminal that is `columns` wide.
 pub fn render_within(advice: &Advice, style: &Style, columns: usize) -> String {
     let mut page = Page::new(TerminalStyle { color: style.color, columns });
-    print_verdict(&mut page, advice);
+    print_verdict_with_fixes_applied(&mut page, advice);
     let (slow, usual): (Vec<_>, Vec<_>) = advice.fixes.iter().partition(|fix| fix.only_with_slow_start);
     for (about, fixes) in [
         ("problems that these changes address", usual),
@@ -47,7 +47,7 @@ pub fn render_within(advice: &Advice, style: &Style, columns: usize) -> String {
     page.finish()
 }
 
-fn print_verdict(page: &mut Page, advice: &Advice) {
+fn print_verdict_with_fixes_applied(page: &mut Page, advice: &Advice) {
     let with_changes = match advice.changes.len() {
         0 => "without changes".to_owned(),
         count => format!("with {}", counted(count as u64, "change")),
@@ -63,9 +63,9 @@ fn print_verdict(page: &mut Page, advice: &Advice) {
     if let Some(objection) = advice.caveats.objection().filter(|_| advice.verdict == Verdict::Undecided) {
         page.paragraph("  ", &objection);
     }
-    page.paragraph("  before: ", &advice_results_summary(&advice.before));
+    page.paragraph("  before: ", &summarize_results_across_seeds(&advice.before));
     if !advice.changes.is_empty() {
-        page.paragraph("  after:  ", &advice_results_summary(&advice.after));
+        page.paragraph("  after:  ", &summarize_results_across_seeds(&advice.after));
     }
     if !advice.changes.is_empty() && !advice.findings.is_empty() {
         page.paragraph("          ", "nothing fails except what is listed under REMAINS");
@@ -88,7 +88,7 @@ pub(super) fn failed_seeds_text(results: &SeedResults) -> String {
     format!("{} of {} failed", format_count(results.failing), counted(results.seeds, "seed"))
 }
 
-fn advice_results_summary(results: &SeedResults) -> String {
+fn summarize_results_across_seeds(results: &SeedResults) -> String {
     let at_risk = match results.exposed_s > 0.0 {
         true => format!("requests at risk for up to {}", format_duration(results.exposed_s)),
         false => "no requests lost".to_owned(),

@@ -25,9 +25,9 @@ pub fn within(comparison: &Comparison, columns: usize, color: bool) -> String {
     print_recommendation(&mut page, comparison);
     let tables = [
         content::ranking_metrics_table(comparison),
-        content::risks_table(comparison),
+        content::fault_risk_comparison_table(comparison),
         content::costs_table(comparison),
-        content::safety_margins_table(comparison),
+        content::outage_margin_comparison_table(comparison),
         content::same_seed_comparison_table(comparison),
     ];
     let metrics_width = tables.iter().map(|table| column_widths(table).iter().sum::<usize>()).max().unwrap_or_default();
@@ -48,7 +48,7 @@ pub fn within(comparison: &Comparison, columns: usize, color: bool) -> String {
             page.paragraph(if line.starts_with(' ') { "      " } else { "    " }, &line);
         }
     }
-    print_assumptions(&mut page, comparison);
+    print_comparison_settings_and_warnings(&mut page, comparison);
     page.reproduce_command("reproduce:", &comparison.command);
     page.finish()
 }
@@ -90,10 +90,10 @@ fn print_table(page: &mut Page, table: &MetricTable, names: &[String]) {
     page.heading(&table.title.to_uppercase(), "");
     page.styled_line(Tone::Dim, &line("", &table.columns.iter().map(|column| column.short_heading).collect_vec()), "");
     table.rows().for_each(|(index, cells)| page.line(&line(&names[index], &cells)));
-    page.paragraph("  ", &table.legend(|column| column.short_heading));
+    page.paragraph("  ", &table.column_definitions_text(|column| column.short_heading));
 }
 
-fn print_assumptions(page: &mut Page, comparison: &Comparison) {
+fn print_comparison_settings_and_warnings(page: &mut Page, comparison: &Comparison) {
     if !comparison.differences.is_empty() {
         page.heading("DIFFERENCES", "that you did not choose");
     }

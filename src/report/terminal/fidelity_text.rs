@@ -23,18 +23,18 @@ const SIM_RANGE_COLUMN_WIDTH: usize = 15;
 /// Renders the comparison with measured clusters at the width that `style` gives. Every line ends with a newline.
 pub fn render(fidelity: &FidelityReport, style: impl Into<TerminalStyle>) -> String {
     let mut page = Page::new(style);
-    print_verdict(&mut page, fidelity);
+    print_overall_fidelity_verdict(&mut page, fidelity);
     for experiment in &fidelity.families {
         print_experiment_metrics(&mut page, experiment);
     }
-    print_published_case_checks(&mut page, &fidelity.public_cases);
-    print_interval_coverage(&mut page, &fidelity.coverage);
+    print_fit_to_published_reports(&mut page, &fidelity.public_cases);
+    print_prediction_interval_coverage(&mut page, &fidelity.coverage);
     print_fit_by_k8s_version(&mut page, &fidelity.families);
     print_metric_fit_totals(&mut page, fidelity);
     page.finish()
 }
 
-fn print_verdict(page: &mut Page, fidelity: &FidelityReport) {
+fn print_overall_fidelity_verdict(page: &mut Page, fidelity: &FidelityReport) {
     let rows = &fidelity.rows;
     if fidelity.fits {
         let all = match rows.judged {
@@ -194,7 +194,7 @@ fn format_p_value(p: f64) -> String {
     }
 }
 
-fn print_published_case_checks(page: &mut Page, cases: &[PublishedResult]) {
+fn print_fit_to_published_reports(page: &mut Page, cases: &[PublishedResult]) {
     if cases.is_empty() {
         return;
     }
@@ -211,7 +211,7 @@ fn print_published_case_checks(page: &mut Page, cases: &[PublishedResult]) {
     }
 }
 
-fn print_interval_coverage(page: &mut Page, tests: &[Coverage]) {
+fn print_prediction_interval_coverage(page: &mut Page, tests: &[Coverage]) {
     if tests.is_empty() {
         return;
     }

@@ -144,7 +144,7 @@ fn print_passed_lab(lab: &LabDefinition, dir: &Path, page: &mut Page) {
 /// Renders the reference solutions of labs with their explanations. Each input is `((lab number, lab), whether its
 /// solution passed)`.
 pub fn answers(tried: &[((usize, &Lab), bool)], style: impl Into<TerminalStyle>) -> String {
-    render_lab_solutions(&LabWithDefects::from_legacy_labs(tried), style.into())
+    render_lab_solutions(&LabWithDefects::from_labs_and_solution_results(tried), style.into())
 }
 
 /// Renders the solutions of these training labs, with their explanations and defects.

@@ -96,21 +96,21 @@ pub fn render(written_patch: &WrittenPatch<'_>, style: TerminalStyle) -> String 
     let omitted = patch.manual.len().saturating_sub(MAX_LISTED_MANUAL_CHANGES);
     page.append_omitted_count("  ", omitted, " (see --output json)");
     if written_patch.folder.is_some() {
-        print_instructions(&mut page, written_patch);
+        print_how_to_apply_patch(&mut page, written_patch);
     }
     page.finish()
 }
 
 fn print_patch_verdicts(page: &mut Page, patch: &Patch, verified: &PatchVerdicts) {
     let alone = if patch.manual.is_empty() { "with the patched manifests" } else { "with the patch alone" };
-    print_patch_test_result(page, &verified.patch_only, alone);
+    print_patched_simulation_result(page, &verified.patch_only, alone);
     let summary = |trial: &PatchTrial| (trial.verdict, trial.affected.clone());
     if let Some(complete) = verified.with_manual.as_ref().filter(|it| summary(it) != summary(&verified.patch_only)) {
-        print_patch_test_result(page, complete, "once the changes by hand are made too");
+        print_patched_simulation_result(page, complete, "once the changes by hand are made too");
     }
 }
 
-fn print_instructions(page: &mut Page, WrittenPatch { patch, apply, .. }: &WrittenPatch<'_>) {
+fn print_how_to_apply_patch(page: &mut Page, WrittenPatch { patch, apply, .. }: &WrittenPatch<'_>) {
     if !patch.notes.is_empty() {
         page.blank_line();
         page.line("  Check before you merge:");
@@ -153,7 +153,7 @@ fn wrap_command(words: &[String], width: usize) -> Vec<String> {
     lines
 }
 
-fn print_patch_test_result(page: &mut Page, trial: &PatchTrial, condition: &str) {
+fn print_patched_simulation_result(page: &mut Page, trial: &PatchTrial, condition: &str) {
     let (tone, word) = verdict_tone_and_label(trial.verdict);
     let seeds = failed_seeds_text(&trial.figures);
     page.styled_line(tone, &format!("  {word}"), &format!(" {condition}: {seeds}"));

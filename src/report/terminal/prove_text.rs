@@ -28,14 +28,14 @@ pub fn render(proof: &Proof, style: &Style) -> String {
 /// Renders the report of a proof (a search over seeds and faults) for a terminal that is `columns` wide.
 pub fn render_within(proof: &Proof, style: &Style, columns: usize) -> String {
     let mut page = Page::new(TerminalStyle { color: style.color, columns });
-    print_verdict(&mut page, proof);
+    print_proof_verdict(&mut page, proof);
     if !proof.findings.is_empty() {
         page.blank_line();
         let listing = FindingListOptions::default();
         finding_list::print_findings_section(&mut page, &proof.findings.iter().collect_vec(), listing);
     }
-    risk_text::print_plan_flaws(&mut page, proof);
-    risk_text::print_residual_risks(&mut page, proof);
+    risk_text::print_avoidable_fault_risks(&mut page, proof);
+    risk_text::print_unavoidable_fault_risks(&mut page, proof);
     if let Some(found) = &proof.counterexample {
         print_failure_cause(&mut page, found);
     }
@@ -48,7 +48,7 @@ pub fn render_within(proof: &Proof, style: &Style, columns: usize) -> String {
     print_search_stages(&mut page, proof);
     print_failure_probability(&mut page, proof);
     print_objectives(&mut page, proof);
-    print_control_runs(&mut page, proof);
+    print_fault_impact_vs_no_upgrade(&mut page, proof);
     page.reproduce_command("reproduce:", &style.command);
     page.finish()
 }
@@ -86,7 +86,7 @@ fn proof_next_steps(proof: &Proof) -> Vec<String> {
     vec![next.to_owned()]
 }
 
-fn print_verdict(page: &mut Page, proof: &Proof) {
+fn print_proof_verdict(page: &mut Page, proof: &Proof) {
     let (tone, label) = verdict_tone_and_label(proof.verdict);
     page.styled_line(tone, &format!("{label}: "), &format!("{}, {}", proof.scenario.name, proof.strategy));
     // Print the proof's one-sentence summary only if it is undecided or has no results per number of faults (`levels`).
@@ -230,7 +230,7 @@ fn proof_stage_summary(stage: &ProofStage, proof: &Proof) -> String {
             };
             format!(
                 "{moments} x {aimed} = {before} injection points{every}; {run}; {refuted}{}",
-                shortcut_validation_summary(proof)
+                describe_search_pruning_cross_check(proof)
             )
         }
         (SearchMethod::Enumerated, Some(firsts)) => fault_pairs_summary(stage, proof, firsts, &refuted),
@@ -239,7 +239,7 @@ fn proof_stage_summary(stage: &ProofStage, proof: &Proof) -> String {
 
 /// The fault search stops runs at recovery and skips equivalent faults. Describes whether a random sample of runs
 /// without those shortcuts gave the same results.
-fn shortcut_validation_summary(proof: &Proof) -> String {
+fn describe_search_pruning_cross_check(proof: &Proof) -> String {
     let checks = ShortcutChecks::of(&proof.batches);
     let mut summary = match (checks.both_ways, checks.refuted_to_the_end, checks.refuted_until_over) {
         (0, ..) => String::new(),
@@ -316,7 +316,7 @@ fn print_objectives(page: &mut Page, proof: &Proof) {
 }
 
 /// Prints a table of how long each fault puts requests at risk of being dropped, without an upgrade and during one.
-fn print_control_runs(page: &mut Page, proof: &Proof) {
+fn print_fault_impact_vs_no_upgrade(page: &mut Page, proof: &Proof) {
     if proof.quiet_day.is_empty() {
         return;
     }

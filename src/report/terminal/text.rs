@@ -11,7 +11,7 @@ use crate::report::safe::escaped;
 use crate::report::sections::finding_list::{self, FindingListOptions};
 use crate::report::sections::phase_timeline::{self, PHASE_LETTERS};
 use crate::report::sections::{caveats, end_state, hints, losses, reasons, synthetic_probes, versions};
-use crate::scenario::assumed::AssumptionTopic;
+use crate::scenario::assumed::AssumedValueKind;
 use crate::sim::Outcome;
 use crate::sim::outcome::{ApiFigures, UpgradeResult};
 
@@ -58,8 +58,8 @@ pub fn render_for(outcome: &Outcome, trace: Option<&Trace>, style: &Style, desti
         ReportDestination::File => (DEFAULT_COLUMNS, "reproduce, in this folder:"),
     };
     let mut page = Page::new(TerminalStyle { color: style.color, columns });
-    print_verdict(&mut page, outcome, trace);
-    print_findings(&mut page, outcome, destination);
+    print_run_verdict(&mut page, outcome, trace);
+    print_run_findings(&mut page, outcome, destination);
     print_run_caveats(&mut page, outcome);
     page.heading("NEXT", "");
     if outcome.next_command.is_empty() {
@@ -71,8 +71,8 @@ pub fn render_for(outcome: &Outcome, trace: Option<&Trace>, style: &Style, desti
     reasons::print_causal_chain(&mut page, outcome);
     reasons::print_violations(&mut page, outcome);
     losses::print_requests_section(&mut page, outcome);
-    print_upgrade(&mut page, outcome);
-    end_state::print_end_state_section(&mut page, outcome);
+    print_upgrade_result_and_timeline(&mut page, outcome);
+    end_state::print_capacity_used_and_node_states(&mut page, outcome);
     if let Some(trace) = trace {
         versions::print_versions_section(&mut page, trace);
     }
@@ -92,7 +92,7 @@ fn reproduce_command(outcome: &Outcome, style: &Style) -> Vec<String> {
     words.iter().map(|&word| word.to_owned()).chain([outcome.seed.to_string()]).collect_vec()
 }
 
-fn print_verdict(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>) {
+fn print_run_verdict(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>) {
     let (tone, label) = verdict_tone_and_label(outcome.verdict);
     let tally = finding_list::affected_workload_count_text(outcome);
     page.styled_line(tone, &format!("{label}: "), &tally.clone().unwrap_or_else(|| finding(outcome)));
@@ -104,12 +104,12 @@ fn print_verdict(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>) {
     }
 }
 
-fn print_findings(page: &mut Page, outcome: &Outcome, destination: ReportDestination) {
+fn print_run_findings(page: &mut Page, outcome: &Outcome, destination: ReportDestination) {
     if outcome.findings.is_empty() {
         return;
     }
     let is_rate_assumed =
-        outcome.caveats.assumptions.iter().any(|assumed| assumed.id == AssumptionTopic::RequestRate.id());
+        outcome.caveats.assumptions.iter().any(|assumed| assumed.id == AssumedValueKind::RequestRate.id());
     let listing =
         FindingListOptions { shows_lost_requests: !is_rate_assumed, lists_all: destination == ReportDestination::File };
     page.blank_line();
@@ -135,7 +135,7 @@ fn print_run_caveats(page: &mut Page, outcome: &Outcome) {
     caveats::print_caveats_section(page, &outcome.caveats, &outcome.existing_problems, outcome.verdict);
 }
 
-fn print_upgrade(page: &mut Page, outcome: &Outcome) {
+fn print_upgrade_result_and_timeline(page: &mut Page, outcome: &Outcome) {
     let upgrade = &outcome.upgrade;
     let time = format_duration(upgrade.seconds);
     let summary = match upgrade.result {

@@ -61,6 +61,6 @@ fn empty_outcome() -> Outcome {
     }
 }
 
-fn base_fired_fault() -> FiredFault {
+fn sample_injected_fault() -> FiredFault {
     FiredFault { fault: String::new(), at_s: 0.0, times: 0, during_upgrade: false, is_recurring: false }
 }

@@ -24,7 +24,7 @@ pub const MAX_PODS: u64 = 3_000_000;
 pub const MAX_APPS: u64 = crate::world::spec::MAX_WORKLOADS_PER_SPEC as u64;
 
 /// The parsed parts of a scenario that validation needs, with their source locations.
-pub(super) struct ValidationInput<'g, 'a> {
+pub(super) struct CrossTableCheckInput<'g, 'a> {
     pub(super) spec: &'g Spec,
     pub(super) layout: &'g ClusterLayout,
     pub(super) cluster: &'g ClusterSourceLocations,
@@ -34,14 +34,14 @@ pub(super) struct ValidationInput<'g, 'a> {
     pub(super) control_plane_hosting: ControlPlaneHosting,
 }
 
-pub(super) fn run_cross_table_checks(input: &ValidationInput<'_, '_>, problems: &Diagnostics) {
+pub(super) fn run_cross_table_checks(input: &CrossTableCheckInput<'_, '_>, problems: &Diagnostics) {
     check_size_limits(input, problems);
     check_etcd_member_count(input, problems);
     check_target_version(input, problems);
     skew::check_kubelet_skew(input, problems);
     check_control_plane_surge(input, problems);
     check_strategy_settings(input, problems);
-    ControlPlaneHosting::check_plan_matches_hosting(
+    ControlPlaneHosting::check_plan_stages_for_control_plane(
         input.strategy,
         &input.spec.control_plane,
         input.cluster.target_version,
@@ -86,7 +86,7 @@ pub(super) fn has_too_many_workloads(root: &Table, problems: &Diagnostics) -> bo
     count > MAX_APPS
 }
 
-fn check_size_limits(input: &ValidationInput<'_, '_>, problems: &Diagnostics) {
+fn check_size_limits(input: &CrossTableCheckInput<'_, '_>, problems: &Diagnostics) {
     let cap = |what, name, count, most, place| report_if_over_limit(what, name, count, most, place, problems);
     let nodes = input.pools.iter().map(|pool| u64::from(pool.spec.count)).sum::<u64>();
     let largest_pool = input.pools.iter().max_by_key(|pool| pool.spec.count);
@@ -110,7 +110,7 @@ fn check_size_limits(input: &ValidationInput<'_, '_>, problems: &Diagnostics) {
 }
 
 /// Warns about an even number of etcd members, which tolerates no more failures than one fewer. Source: etcd FAQ.
-fn check_etcd_member_count(input: &ValidationInput<'_, '_>, problems: &Diagnostics) {
+fn check_etcd_member_count(input: &CrossTableCheckInput<'_, '_>, problems: &Diagnostics) {
     let replicas = input.spec.control_plane.replicas;
     if replicas.is_multiple_of(2) {
         let message = format!(
@@ -125,7 +125,7 @@ fn check_etcd_member_count(input: &ValidationInput<'_, '_>, problems: &Diagnosti
 }
 
 /// Warns if the strategy needs a new Kubernetes version and there is none, or if it ignores the given version.
-fn check_target_version(input: &ValidationInput<'_, '_>, problems: &Diagnostics) {
+fn check_target_version(input: &CrossTableCheckInput<'_, '_>, problems: &Diagnostics) {
     let (from, to) = (input.spec.control_plane.from, input.spec.control_plane.to);
     let message = match (input.strategy.entry.target, from == to) {
         (TargetVersionUse::Needed, true) => format!("the cluster is already at {to}, so there is nothing to upgrade"),
@@ -140,7 +140,7 @@ fn check_target_version(input: &ValidationInput<'_, '_>, problems: &Diagnostics)
 }
 
 /// Reports the strategy settings that the upgrade tool, such as kOps, would reject or ignore on a real cluster.
-fn check_strategy_settings(input: &ValidationInput<'_, '_>, problems: &Diagnostics) {
+fn check_strategy_settings(input: &CrossTableCheckInput<'_, '_>, problems: &Diagnostics) {
     let inheriting_pools = input.pools.iter().filter(|pool| pool.spec.upgrade && pool.strategy.is_none());
     let shared = (input.strategy.values.clone(), inheriting_pools.map(|pool| pool.spec.count).max().unwrap_or(0));
     let own = |pool: &ParsedPool| Some((pool.strategy.as_ref()?.effective_settings(input.strategy), pool.spec.count));
@@ -155,7 +155,7 @@ fn check_strategy_settings(input: &ValidationInput<'_, '_>, problems: &Diagnosti
     }
 }
 
-fn check_control_plane_surge(input: &ValidationInput<'_, '_>, problems: &Diagnostics) {
+fn check_control_plane_surge(input: &CrossTableCheckInput<'_, '_>, problems: &Diagnostics) {
     if input.strategy.name() != "cluster-api" || input.spec.control_plane.managed {
         return;
     }
@@ -289,7 +289,7 @@ fn check_kind_specific_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
 
 /// Reports a workload that clients cannot reach even without an upgrade. Control-plane nodes are not load balancer
 /// targets: kOps and kubeadm label them `node.kubernetes.io/exclude-from-external-load-balancers`.
-fn check_workload_is_reachable(input: &ValidationInput<'_, '_>, app: &ParsedApp<'_>, problems: &Diagnostics) {
+fn check_workload_is_reachable(input: &CrossTableCheckInput<'_, '_>, app: &ParsedApp<'_>, problems: &Diagnostics) {
     let spec = &app.spec;
     if spec.replicas == 0 && app.traffic.is_given() {
         let message =
@@ -307,7 +307,7 @@ fn check_workload_is_reachable(input: &ValidationInput<'_, '_>, app: &ParsedApp<
 }
 
 /// Reports a workload whose pods request more CPU or memory than any eligible node has.
-fn check_pods_fit_on_a_node(input: &ValidationInput<'_, '_>, app: &ParsedApp<'_>, problems: &Diagnostics) {
+fn check_pods_fit_on_a_node(input: &CrossTableCheckInput<'_, '_>, app: &ParsedApp<'_>, problems: &Diagnostics) {
     let plane = &input.spec.control_plane;
     let suited = input.spec.pools.entries().filter(|(id, _)| input.spec.suits(&app.spec, Some(*id)));
     let mut machines = suited.map(|(_, pool)| (pool.cpu, pool.memory)).collect_vec();

@@ -2,12 +2,12 @@
 
 use crate::base::Version;
 use crate::config::{Diagnostic, Diagnostics, code};
-use crate::scenario::checks::ValidationInput;
+use crate::scenario::checks::CrossTableCheckInput;
 use crate::strategy::TargetVersionUse;
 use crate::strategy::checks::skew::SkewPolicy;
 
 /// Reports the oldest kubelet of each pool that the control-plane upgrade would put outside the allowed version skew.
-pub(crate) fn check_kubelet_skew(input: &ValidationInput<'_, '_>, problems: &Diagnostics) {
+pub(crate) fn check_kubelet_skew(input: &CrossTableCheckInput<'_, '_>, problems: &Diagnostics) {
     let plane = &input.spec.control_plane;
     if input.strategy.entry.target == TargetVersionUse::Ignored || plane.to.minor <= plane.from.minor {
         return;
@@ -40,7 +40,7 @@ pub(crate) fn check_kubelet_skew(input: &ValidationInput<'_, '_>, problems: &Dia
 
 /// Reports node pools that run workloads and are not upgraded, if the resulting version skew violates the provider's
 /// policy but not that of Kubernetes. The simulation itself finds violations of the Kubernetes policy.
-fn check_skew_of_skipped_pools(input: &ValidationInput<'_, '_>, policy: SkewPolicy, problems: &Diagnostics) {
+fn check_skew_of_skipped_pools(input: &CrossTableCheckInput<'_, '_>, policy: SkewPolicy, problems: &Diagnostics) {
     let (from, to) = (input.spec.control_plane.from, input.spec.control_plane.to);
     if policy.allows_kubelet_skew(from, to) || !SkewPolicy::Kubernetes.allows_kubelet_skew(from, to) {
         return;

@@ -13,11 +13,11 @@ const STRATEGY_NAME_KEY_PATH: &str = "strategy.name";
 /// One dimension of a comparison grid, such as a `--vary` key with its values.
 pub(super) struct ComparisonAxis {
     name: String,
-    pub(super) values: Vec<AxisValue>,
+    pub(super) values: Vec<ComparisonAxisValue>,
 }
 
 /// One value of a comparison axis, and the changes that it makes to the scenario.
-pub(super) struct AxisValue {
+pub(super) struct ComparisonAxisValue {
     value: String,
     pub(super) name: String,
     pub(super) label: String,
@@ -31,9 +31,13 @@ impl ComparisonAxis {
     }
 }
 
-impl AxisValue {
-    fn with_name(name: &str, strategy: Option<String>, changes: Vec<VariantOverride>) -> AxisValue {
-        AxisValue { value: name.to_owned(), name: name.to_owned(), label: name.to_owned(), strategy, changes }
+impl ComparisonAxisValue {
+    fn from_name_strategy_and_changes(
+        name: &str,
+        strategy: Option<String>,
+        changes: Vec<VariantOverride>,
+    ) -> ComparisonAxisValue {
+        ComparisonAxisValue { value: name.to_owned(), name: name.to_owned(), label: name.to_owned(), strategy, changes }
     }
 }
 
@@ -73,10 +77,16 @@ pub(super) fn read_comparison_axes(
     if !is_grid_size_within_limit(&sizes.filter(|size| *size > 0).collect_vec(), problems) {
         return Vec::new();
     }
-    let of_table = |it: VariantTable| AxisValue::with_name(&it.name, it.strategy.map(|(name, _)| name), it.changes);
-    let of_strategy = |name: &String| AxisValue::with_name(name, Some(name.clone()), Vec::new());
-    let strategies =
-        request.strategies.iter().map(of_strategy).chain(request.runbooks.iter().map(axis_value_for_runbook));
+    let of_table = |it: VariantTable| {
+        ComparisonAxisValue::from_name_strategy_and_changes(&it.name, it.strategy.map(|(name, _)| name), it.changes)
+    };
+    let of_strategy =
+        |name: &String| ComparisonAxisValue::from_name_strategy_and_changes(name, Some(name.clone()), Vec::new());
+    let strategies = request
+        .strategies
+        .iter()
+        .map(of_strategy)
+        .chain(request.runbooks.iter().map(comparison_axis_value_for_runbook));
     let mut axes = vec![
         ComparisonAxis {
             name: VARIANT_TABLE_KEY.to_owned(),
@@ -87,24 +97,27 @@ pub(super) fn read_comparison_axes(
     let paths = keys.iter().map(|(path, _)| *path).collect_vec();
     for (path, values) in &keys {
         let short = last_key_if_unambiguous(path, &paths);
-        let levels = values.iter().map(|value| axis_value_for_key(path, short, value, sources, problems)).collect_vec();
+        let levels = values
+            .iter()
+            .map(|value| comparison_axis_value_for_key(path, short, value, sources, problems))
+            .collect_vec();
         axes.push(ComparisonAxis { name: (*path).to_owned(), values: levels });
     }
     axes.retain(|axis| !axis.values.is_empty());
     axes
 }
 
-fn axis_value_for_key(
+fn comparison_axis_value_for_key(
     path: &str,
     short_path: &str,
     value: &str,
     sources: &mut Sources,
     problems: &Diagnostics,
-) -> AxisValue {
+) -> ComparisonAxisValue {
     let text = format!("{path}={value}");
     let strategy = (path == STRATEGY_NAME_KEY_PATH).then(|| value.trim_matches(['"', '\'']).to_owned());
     let change = Override::parse(&text, "--vary", sources, problems).filter(|_| strategy.is_none());
-    AxisValue {
+    ComparisonAxisValue {
         value: value.to_owned(),
         label: format!("{short_path}={value}"),
         strategy,
@@ -117,18 +130,18 @@ fn axis_value_for_key(
     }
 }
 
-fn axis_value_for_runbook(runbook: &RunbookFile) -> AxisValue {
+fn comparison_axis_value_for_runbook(runbook: &RunbookFile) -> ComparisonAxisValue {
     let change = |apply| VariantOverride {
         parsed: apply,
         text: format!("strategy.file={}", runbook.name),
         place: InputLocation::Nowhere,
     };
-    let value = AxisValue::with_name(
+    let value = ComparisonAxisValue::from_name_strategy_and_changes(
         &runbook.name,
         Some(RUNBOOK_STRATEGY.entry.name.to_owned()),
         runbook.to_scenario_overrides().map(change).into(),
     );
-    AxisValue { label: runbook.name.rsplit('/').next().unwrap_or_default().to_owned(), ..value }
+    ComparisonAxisValue { label: runbook.name.rsplit('/').next().unwrap_or_default().to_owned(), ..value }
 }
 
 /// Reports the first `[[variant]]` that sets a strategy. Call this if the command line varies the strategy too.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use self::factors::{AxisValue, ComparisonAxis};
+use self::factors::{ComparisonAxis, ComparisonAxisValue};
 use super::load::{MUTUALLY_EXCLUSIVE_KEY_GROUPS, ScenarioSources, validate_and_build_scenario};
 use super::settings::presets;
 use super::upgrade::strategy;
@@ -113,9 +113,9 @@ pub fn expand(base: &Scenario, request: &GridRequest) -> Result<(Grid, Vec<Scena
         .into_iter()
         .map(|levels| build_unvalidated_variant(base, &root, &axes, levels, &mut sources))
         .collect_vec();
-    reject_unused_settings(&drafts, request_start);
+    reject_settings_no_strategy_uses(&drafts, request_start);
     let mut roots = drafts.iter_mut().map(|draft| &mut draft.root).collect_vec();
-    let shared_infrastructure = infrastructure::apply_common_cloud_provider(base, &mut roots);
+    let shared_infrastructure = infrastructure::put_variants_on_same_cloud_provider(base, &mut roots);
     let (mut cells, mut scenarios, mut errors) = (Vec::new(), Vec::new(), Vec::new());
     for UnvalidatedVariant { description: mut cell, root, problems, ignored_key_locations: ignored } in drafts {
         match validate_and_scale_variant(base, root, problems, request.load, &sources) {
@@ -181,7 +181,7 @@ fn build_unvalidated_variant(
         .filter(|(key, _)| key.name != RUNBOOK_COMMANDS_SETTING_KEY)
         .map(|(key, value)| format!("strategy.{}={}", key.name, printed_value(value)));
     let others = changes().map(|change| change.text.clone()).filter(|text| !text.starts_with("strategy"));
-    let join = |part: fn(&AxisValue) -> &str| chosen.iter().map(|level| part(level)).collect_vec().join(", ");
+    let join = |part: fn(&ComparisonAxisValue) -> &str| chosen.iter().map(|level| part(level)).collect_vec().join(", ");
     let cell = Cell {
         name: join(|level| &level.name),
         label: join(|level| &level.label),
@@ -234,7 +234,7 @@ fn unknown_setting_error(message: String, place: InputLocation) -> Diagnostic {
 }
 
 /// Reports the command line's settings that no variant of the comparison uses.
-fn reject_unused_settings(variants: &[UnvalidatedVariant], request_start: SourceId) {
+fn reject_settings_no_strategy_uses(variants: &[UnvalidatedVariant], request_start: SourceId) {
     let used = variants.iter().flat_map(|draft| strategy_key_locations(&draft.root).into_keys()).collect_set();
     for draft in variants {
         for (path, place) in draft.description.ignored.iter().zip(&draft.ignored_key_locations) {

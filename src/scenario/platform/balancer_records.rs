@@ -92,7 +92,7 @@ struct ApiBalancerDefaults {
     fail_open: &'static str,
 }
 
-const UNUSED_LEASE_DURATION_SOURCE: &str =
+const NO_VIRTUAL_IP_LEASE_SOURCE: &str =
     "rollproof's choice: the lease duration is unused for this load balancer, because only a virtual IP has a lease";
 
 const HEALTH_CHECK_INTERVAL_HELP: &str = "Interval between health checks of each API server.";
@@ -215,7 +215,7 @@ static ELB_CLASSIC_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBala
     propagation_source: estimate!("a Classic ELB applies health and registration changes within seconds"),
     deregistration_delay: "{ uniform = [\"1s\", \"5s\"] }",
     vip_lease: "\"0s\"",
-    vip_lease_source: UNUSED_LEASE_DURATION_SOURCE,
+    vip_lease_source: NO_VIRTUAL_IP_LEASE_SOURCE,
     on_unhealthy: "\"keep\"",
     fail_open: "false",
 });
@@ -242,7 +242,7 @@ static NLB_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefa
         unhealthy, and about 120 s after deregistration",
     deregistration_delay: "{ uniform = [\"100s\", \"140s\"] }",
     vip_lease: "\"0s\"",
-    vip_lease_source: UNUSED_LEASE_DURATION_SOURCE,
+    vip_lease_source: NO_VIRTUAL_IP_LEASE_SOURCE,
     on_unhealthy: "\"cut\"",
     fail_open: "true",
 });
@@ -275,7 +275,7 @@ static HAPROXY_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancer
     propagation_source: HAPROXY_MANUAL_SOURCE,
     deregistration_delay: "\"0s\"",
     vip_lease: "\"0s\"",
-    vip_lease_source: UNUSED_LEASE_DURATION_SOURCE,
+    vip_lease_source: NO_VIRTUAL_IP_LEASE_SOURCE,
     on_unhealthy: "\"cut\"",
     fail_open: "false",
 });
@@ -309,7 +309,7 @@ static NO_BALANCER_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBala
     propagation_source: KOPS_DNS_TTL_SOURCE,
     deregistration_delay: "{ uniform = [\"0s\", \"60s\"] }",
     vip_lease: "\"0s\"",
-    vip_lease_source: UNUSED_LEASE_DURATION_SOURCE,
+    vip_lease_source: NO_VIRTUAL_IP_LEASE_SOURCE,
     on_unhealthy: "\"keep\"",
     fail_open: "true",
 });

@@ -165,7 +165,7 @@ fn read_control_plane(
     let own = TableValues::read(&CONTROL_PLANE_TABLE, &mut reader);
     let (node_group, provider) =
         (ParsedNodeGroup::read(&mut reader), reader.optional(cloud::MANAGED_CONTROL_PLANE_KEY));
-    let managed = managed::read_managed_setting(&provider);
+    let managed = managed::read_managed_control_plane_key(&provider);
     let balancer = API_LOAD_BALANCER_PRESETS.read(&reader.optional("load_balancer"));
     let server = TableValues::read_or_defaults(&API_SERVER_TABLE, &reader.optional("api_server"));
     let controllers = TableValues::read_or_defaults(&CONTROLLER_MANAGER_TABLE, &reader.optional("controllers"));

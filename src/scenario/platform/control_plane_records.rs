@@ -2,7 +2,7 @@
 
 use crate::base::Span;
 use crate::config::constructors::{
-    UNITLESS_NODE_CAPACITY_WARN_BELOW, bool_setting, count_setting, define_table, dist_setting, duration_setting,
+    SUSPICIOUS_NODE_CAPACITY_THRESHOLD, bool_setting, count_setting, define_table, dist_setting, duration_setting,
     estimate, interval_setting, resource_setting, setting,
 };
 use crate::config::{CatalogEntry, Resource, Setting, SettingKind};
@@ -10,10 +10,10 @@ use crate::scenario::settings::section::{OptionalSetting, TableDefinition};
 use crate::world::spec::MAX_CONTROLLER_FLAG_VALUE;
 
 const LEADER_ELECTION_SOURCE: &str = "kubernetes component-base/config/v1alpha1/defaults.go";
-const NODE_LIFECYCLE_SOURCE: &str = "kubernetes pkg/controller/nodelifecycle/config/v1alpha1/defaults.go";
+const NODE_LIFECYCLE_DEFAULTS_SOURCE: &str = "kubernetes pkg/controller/nodelifecycle/config/v1alpha1/defaults.go";
 const API_CLIENT_LIMITS_SOURCE: &str =
     "kube-controller-manager flag defaults, as listed in kops pkg/apis/kops/componentconfig.go";
-const CONCURRENT_SYNCS_SOURCE: &str = "kubernetes pkg/controller/*/config/v1alpha1/defaults.go";
+const CONTROLLER_WORKER_DEFAULTS_SOURCE: &str = "kubernetes pkg/controller/*/config/v1alpha1/defaults.go";
 const ETCD_DEFAULTS_SOURCE: &str = "etcd embed/config.go";
 
 pub(crate) static CONTROL_PLANE_TABLE: TableDefinition = TableDefinition::new(&define_table(
@@ -48,7 +48,7 @@ static CONTROL_PLANE_SETTINGS: [Setting; 7] = [
     resource_setting(
         "cpu",
         Resource::Cpu,
-        UNITLESS_NODE_CAPACITY_WARN_BELOW,
+        SUSPICIOUS_NODE_CAPACITY_THRESHOLD,
         1..=1_000_000,
         "1000",
         "Allocatable CPU of each control-plane node.",
@@ -57,7 +57,7 @@ static CONTROL_PLANE_SETTINGS: [Setting; 7] = [
     resource_setting(
         "memory",
         Resource::Memory,
-        UNITLESS_NODE_CAPACITY_WARN_BELOW,
+        SUSPICIOUS_NODE_CAPACITY_THRESHOLD,
         1..=100_000_000,
         "3700",
         "Allocatable memory of each control-plane node.",
@@ -146,7 +146,7 @@ pub(crate) static CONTROLLER_MANAGER_TABLE: TableDefinition = TableDefinition::n
     "controllers",
     "Settings of kube-controller-manager. The leader election settings also apply to kube-scheduler.",
     &CONTROLLER_MANAGER_SETTINGS,
-    &[LEADER_ELECTION_SOURCE, NODE_LIFECYCLE_SOURCE],
+    &[LEADER_ELECTION_SOURCE, NODE_LIFECYCLE_DEFAULTS_SOURCE],
 ))
 .with_optionals(&[
     &OPTIONAL_NODE_MONITOR_GRACE_PERIOD,
@@ -158,7 +158,7 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
         "node_monitor_period",
         "\"5s\"",
         "How often the node lifecycle controller checks node health (--node-monitor-period).",
-        NODE_LIFECYCLE_SOURCE,
+        NODE_LIFECYCLE_DEFAULTS_SOURCE,
     ),
     interval_setting(
         "lease_duration",
@@ -190,7 +190,7 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
         "\"5m\"",
         "Time after a node's last heartbeat at which its pods are deleted (--pod-eviction-timeout). Used with \
          `eviction = \"timeout\"`.",
-        NODE_LIFECYCLE_SOURCE,
+        NODE_LIFECYCLE_DEFAULTS_SOURCE,
     ),
     dist_setting(
         "cache_sync",
@@ -224,7 +224,7 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
         1..=MAX_CONTROLLER_FLAG_VALUE,
         "5",
         "Number of Deployments that are reconciled at the same time (--concurrent-deployment-syncs).",
-        CONCURRENT_SYNCS_SOURCE,
+        CONTROLLER_WORKER_DEFAULTS_SOURCE,
     ),
     count_setting(
         "concurrent_statefulset_syncs",
@@ -232,7 +232,7 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
         1..=MAX_CONTROLLER_FLAG_VALUE,
         "5",
         "Number of StatefulSets that are reconciled at the same time (--concurrent-statefulset-syncs).",
-        CONCURRENT_SYNCS_SOURCE,
+        CONTROLLER_WORKER_DEFAULTS_SOURCE,
     ),
     count_setting(
         "concurrent_daemonset_syncs",
@@ -240,7 +240,7 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
         1..=MAX_CONTROLLER_FLAG_VALUE,
         "2",
         "Number of DaemonSets that are reconciled at the same time (--concurrent-daemonset-syncs).",
-        CONCURRENT_SYNCS_SOURCE,
+        CONTROLLER_WORKER_DEFAULTS_SOURCE,
     ),
     count_setting(
         "concurrent_replicaset_syncs",
@@ -248,7 +248,7 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
         1..=MAX_CONTROLLER_FLAG_VALUE,
         "5",
         "Number of ReplicaSets that are reconciled at the same time (--concurrent-replicaset-syncs).",
-        CONCURRENT_SYNCS_SOURCE,
+        CONTROLLER_WORKER_DEFAULTS_SOURCE,
     ),
     count_setting(
         "concurrent_job_syncs",
@@ -256,7 +256,7 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
         1..=MAX_CONTROLLER_FLAG_VALUE,
         "5",
         "Number of Jobs that are reconciled at the same time (--concurrent-job-syncs).",
-        CONCURRENT_SYNCS_SOURCE,
+        CONTROLLER_WORKER_DEFAULTS_SOURCE,
     ),
     count_setting(
         "concurrent_service_endpoint_syncs",
@@ -265,7 +265,7 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
         "5",
         "Number of Services whose EndpointSlices are reconciled at the same time \
          (--concurrent-service-endpoint-syncs).",
-        CONCURRENT_SYNCS_SOURCE,
+        CONTROLLER_WORKER_DEFAULTS_SOURCE,
     ),
 ];
 /// Source of the modelled behaviour: kubernetes pkg/controller/nodelifecycle/config/v1alpha1/defaults.go.

@@ -26,7 +26,7 @@ pub(crate) enum ControlPlaneHosting {
     UpgradedBeforeStrategy(ManagedProvider),
 }
 
-pub(crate) fn read_managed_setting(item: &Item<'_>) -> Option<ManagedControlPlaneSetting> {
+pub(crate) fn read_managed_control_plane_key(item: &Item<'_>) -> Option<ManagedControlPlaneSetting> {
     let provider = match item.value()?.kind {
         ValueKind::Bool(is_managed) => is_managed.then_some(ManagedProvider::Other),
         _ => Some(item.choice(&MANAGED_PROVIDERS_BY_NAME)?),
@@ -74,7 +74,7 @@ impl ControlPlaneHosting {
 
     /// Checks the stages of the `plan` strategy. Warns if they upgrade a managed control plane, or if they upgrade the
     /// workers but not a self-hosted control plane.
-    pub(crate) fn check_plan_matches_hosting(
+    pub(crate) fn check_plan_stages_for_control_plane(
         strategy: &SelectedStrategy,
         control_plane: &ControlPlaneSpec,
         place: InputLocation,
@@ -88,7 +88,7 @@ impl ControlPlaneHosting {
             }
         } else if control_plane.to.minor > control_plane.from.minor
             && plan.stages.iter().all(|stage| stage.groups.are_workers())
-            && plan.stages.iter().any(plan_stage_changes_nodes)
+            && plan.stages.iter().any(upgrade_plan_stage_changes_nodes)
         {
             let message = "the plan has no stage for the control plane, so the workers become newer than it";
             let help = "add a stage with `groups = \"masters\"`, or set `cluster.control_plane.managed` to \"eks\", \
@@ -98,11 +98,11 @@ impl ControlPlaneHosting {
     }
 }
 
-fn plan_stage_changes_nodes(stage: &Stage) -> bool {
+fn upgrade_plan_stage_changes_nodes(stage: &Stage) -> bool {
     stage.surge.is_some() || stage.steps.iter().any(|step| matches!(step, Step::Transition(_)))
 }
 
-pub(crate) fn managed_key_json_schema() -> Json {
+pub(crate) fn managed_control_plane_key_schema() -> Json {
     json!({
         "anyOf": [{ "type": "boolean" }, { "enum": MANAGED_PROVIDERS_BY_NAME.map(|(name, _)| name) }],
         "description": "Whether a provider runs the control plane and upgrades it before the strategy upgrades the \

@@ -4,7 +4,7 @@ use super::layout::ParsedNodeGroup;
 use super::pool_records::{INSTANCE_PRESETS, NODE_GROUP_PRESETS, NODE_POOL_TABLE};
 use crate::base::{Collect, Id, Span};
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, SettingValues, code};
-use crate::scenario::cloud::Cloud;
+use crate::scenario::cloud::ManagedKubernetesCloud;
 use crate::scenario::context::{ReadContext, toml_string_literal};
 use crate::scenario::settings::section::{SelectedPreset, TableValues};
 use crate::scenario::upgrade::pool_strategy::{self, ParsedPoolStrategy};
@@ -36,12 +36,16 @@ pub(crate) fn read_node_pools(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec
         let name = name_item.name().unwrap_or_default().to_owned();
         let fields = TableValues::read(&NODE_POOL_TABLE, &mut reader);
         let nodes = ParsedNodeGroup::read(&mut reader);
-        let machines = INSTANCE_PRESETS
-            .read_with_default(&reader.optional("machine"), ctx.cloud.map(Cloud::default_instance_preset));
-        ctx.record_default_preset("instances", &machines);
-        let groups = NODE_GROUP_PRESETS
-            .read_with_default(&reader.optional("group"), ctx.cloud.map(Cloud::default_node_group_preset));
-        ctx.record_default_preset("node groups", &groups);
+        let machines = INSTANCE_PRESETS.read_with_default(
+            &reader.optional("machine"),
+            ctx.cloud.map(ManagedKubernetesCloud::default_instance_preset),
+        );
+        ctx.record_if_cloud_default_preset("instances", &machines);
+        let groups = NODE_GROUP_PRESETS.read_with_default(
+            &reader.optional("group"),
+            ctx.cloud.map(ManagedKubernetesCloud::default_node_group_preset),
+        );
+        ctx.record_if_cloud_default_preset("node groups", &groups);
         let (place, strategy) = (reader.place(), reader.optional("strategy"));
         let price = reader.optional(PRICE_PER_HOUR_KEY);
         reader.finish();

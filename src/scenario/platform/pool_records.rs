@@ -1,7 +1,7 @@
 //! Setting definitions for `[[node_pool]]`, instances, node groups and `[cluster.cloud]`.
 
 use crate::config::constructors::{
-    UNITLESS_NODE_CAPACITY_WARN_BELOW, bool_setting, count_setting, define_table, dist_setting, duration_setting,
+    SUSPICIOUS_NODE_CAPACITY_THRESHOLD, bool_setting, count_setting, define_table, dist_setting, duration_setting,
     estimate, interval_setting, resource_setting, setting,
 };
 use crate::config::{Resource, Setting, SettingKind};
@@ -38,7 +38,7 @@ static NODE_POOL_SETTINGS: [Setting; 8] = [
     resource_setting(
         "cpu",
         Resource::Cpu,
-        UNITLESS_NODE_CAPACITY_WARN_BELOW,
+        SUSPICIOUS_NODE_CAPACITY_THRESHOLD,
         1..=1_000_000,
         "2000",
         "Allocatable CPU of each node in the pool.",
@@ -47,7 +47,7 @@ static NODE_POOL_SETTINGS: [Setting; 8] = [
     resource_setting(
         "memory",
         Resource::Memory,
-        UNITLESS_NODE_CAPACITY_WARN_BELOW,
+        SUSPICIOUS_NODE_CAPACITY_THRESHOLD,
         1..=100_000_000,
         "3800",
         "Allocatable memory of each node in the pool.",
@@ -172,13 +172,13 @@ static EC2_PREBUILT_IMAGE_PRESET_TABLE: TableDefinition = TableDefinition::new(&
     "ec2-image",
     "An EC2 instance that boots from an image with all binaries preinstalled.",
     &EC2_PREBUILT_IMAGE_SETTINGS,
-    &[EC2_BOOT_SOURCE],
+    &[EC2_BOOT_TIME_SOURCE],
 ))
 .with_optionals(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
-const EC2_BOOT_SOURCE: &str = "awslabs/amazon-eks-ami issue 1099: nodes register 28 to 39 s after the launch request; \
+const EC2_BOOT_TIME_SOURCE: &str = "awslabs/amazon-eks-ami issue 1099: nodes register 28 to 39 s after the launch request; \
      aws/karpenter-provider-aws issues 3102 and 6128: Ready after 70 to 100 s";
 static EC2_PREBUILT_IMAGE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
-    source: EC2_BOOT_SOURCE,
+    source: EC2_BOOT_TIME_SOURCE,
     shutdown_time: "{ uniform = [\"5s\", \"30s\"] }",
     launch_delay: "{ uniform = [\"10s\", \"40s\"] }",
     boot_time: "{ lognormal = { median = \"50s\", p99 = \"1m40s\" } }",
@@ -190,13 +190,13 @@ static GCE_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
     "gce",
     "A Compute Engine instance, as provisioned by GKE.",
     &GCE_SETTINGS,
-    &[GCE_BOOT_SOURCE],
+    &[GCE_BOOT_TIME_SOURCE],
 ))
 .with_optionals(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
-const GCE_BOOT_SOURCE: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: on GCE, usually 3 to 4 minutes from a \
+const GCE_BOOT_TIME_SOURCE: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: on GCE, usually 3 to 4 minutes from a \
     scale-up request until pods run";
 static GCE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
-    source: GCE_BOOT_SOURCE,
+    source: GCE_BOOT_TIME_SOURCE,
     shutdown_time: "{ uniform = [\"5s\", \"30s\"] }",
     launch_delay: "{ uniform = [\"10s\", \"40s\"] }",
     boot_time: "{ lognormal = { median = \"2m15s\", p99 = \"4m\" } }",
@@ -208,13 +208,13 @@ static AZURE_VM_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_tab
     "azure",
     "An instance in an Azure Virtual Machine Scale Set, as provisioned by AKS.",
     &AZURE_VM_SETTINGS,
-    &[AZURE_BOOT_SOURCE],
+    &[AZURE_BOOT_TIME_SOURCE],
 ))
 .with_optionals(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
-const AZURE_BOOT_SOURCE: &str = "Azure/AKS issue 1898: adding a node takes about 5 minutes; AKS documentation gives \
+const AZURE_BOOT_TIME_SOURCE: &str = "Azure/AKS issue 1898: adding a node takes about 5 minutes; AKS documentation gives \
     the same time for pods that wait for a new node";
 static AZURE_VM_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
-    source: AZURE_BOOT_SOURCE,
+    source: AZURE_BOOT_TIME_SOURCE,
     shutdown_time: "{ uniform = [\"5s\", \"30s\"] }",
     launch_delay: "{ uniform = [\"10s\", \"40s\"] }",
     boot_time: "{ lognormal = { median = \"3m\", p99 = \"8m\" } }",
@@ -361,7 +361,7 @@ const fn node_group_settings(defaults: &NodeGroupDefaults) -> [Setting; 8] {
     ]
 }
 
-const HEALTH_CHECKS_OFF_SOURCE: &str = "rollproof's choice: instance health checks are off, so that automatic \
+const INSTANCE_HEALTH_CHECKS_OFF_SOURCE: &str = "rollproof's choice: instance health checks are off, so that automatic \
                    replacement does not shorten injected faults; real Auto Scaling groups enable them";
 
 static AUTO_SCALING_GROUP_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
@@ -392,15 +392,15 @@ const AUTO_SCALING_GROUP_DEFAULTS: NodeGroupDefaults = NodeGroupDefaults {
     launch_retry: "\"30s\"",
     retry_source: estimate!("Auto Scaling activity histories show failed launches from about 30 s to minutes apart"),
     scale_in_policy: ("\"oldest-template\"", "Amazon EC2 Auto Scaling, default termination policy"),
-    health_source: HEALTH_CHECKS_OFF_SOURCE,
+    health_source: INSTANCE_HEALTH_CHECKS_OFF_SOURCE,
     rebalances_zones: (
         "false",
         "rollproof's choice: zone rebalancing is off, because this preset also models other tools' node groups; real \
          Auto Scaling groups rebalance zones",
     ),
-    rebalance_drain_timeout: NO_DRAIN_DEFAULT_AND_SOURCE,
+    rebalance_drain_timeout: NO_NODE_DRAIN_VALUE_AND_SOURCE,
 };
-const NO_DRAIN_DEFAULT_AND_SOURCE: (&str, &str) =
+const NO_NODE_DRAIN_VALUE_AND_SOURCE: (&str, &str) =
     ("\"0s\"", "rollproof's choice: a cloud's node group does not drain nodes unless a lifecycle hook is installed");
 
 static MANAGED_NODE_GROUP_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
@@ -431,7 +431,7 @@ static INSTANCE_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDef
     ),
     health_source: "Compute Engine, autohealing: off unless a health check is configured; GKE repairs nodes itself",
     rebalances_zones: ("false", "GKE, Regional clusters: each zone has its own instance group"),
-    rebalance_drain_timeout: NO_DRAIN_DEFAULT_AND_SOURCE,
+    rebalance_drain_timeout: NO_NODE_DRAIN_VALUE_AND_SOURCE,
 });
 
 static AZURE_SCALE_SET_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
@@ -448,7 +448,7 @@ static SCALE_SET_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDefaults
     scale_in_policy: ("\"newest\"", "Azure, scale-in policy Default: balance the zones, then the highest instance id"),
     health_source: "Azure, automatic instance repairs: off by default",
     rebalances_zones: ("false", "Azure, scale sets over zones: automatic zone balance is off by default"),
-    rebalance_drain_timeout: NO_DRAIN_DEFAULT_AND_SOURCE,
+    rebalance_drain_timeout: NO_NODE_DRAIN_VALUE_AND_SOURCE,
 });
 
 static OPTIONAL_ZONE_INSTANCE_CAPACITY: OptionalSetting = OptionalSetting::unset_by_default(

@@ -25,10 +25,10 @@ impl BackgroundActor {
 
 /// Reads all `[[actor]]` tables, which describe automation that runs during the upgrade, such as an autoscaler.
 pub(crate) fn read_actor_tables(ctx: &mut ReadContext<'_>, item: &Item<'_>, spec: &Spec) -> Vec<BackgroundActor> {
-    item.tables().into_iter().filter_map(|reader| read_background_actor(ctx, reader, spec)).collect_vec()
+    item.tables().into_iter().filter_map(|reader| read_actor_table(ctx, reader, spec)).collect_vec()
 }
 
-fn read_background_actor(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>, spec: &Spec) -> Option<BackgroundActor> {
+fn read_actor_table(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>, spec: &Spec) -> Option<BackgroundActor> {
     let item = reader.required("name");
     let Some(entry) = item.string().and_then(|name| find_actor_or_report(ctx, &item, name)) else {
         reader.abandon();

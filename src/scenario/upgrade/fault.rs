@@ -17,14 +17,14 @@ const EACH_FAULT_TARGET_KEYWORD: &str = "each";
 
 /// The cluster whose nodes, pods and workloads a fault can name.
 #[derive(Clone, Copy)]
-pub(crate) struct FaultTargetCluster<'c> {
+pub(crate) struct ClusterForFaultTargets<'c> {
     pub(crate) spec: &'c Spec,
     pub(crate) layout: &'c ClusterLayout,
 }
 
-impl FaultTargetCluster<'_> {
+impl ClusterForFaultTargets<'_> {
     /// Converts the name of a node in a `nodes` list to its pool's name and its position there, such as `workers-2`.
-    fn positional_node_name(self, name: &str) -> Option<String> {
+    fn pool_and_index_name_of_node(self, name: &str) -> Option<String> {
         let pools = self.spec.pools.iter().map(|pool| pool.name.as_str()).zip(&self.layout.pools);
         std::iter::once(("master", &self.layout.control_plane)).chain(pools).find_map(|(prefix, group)| {
             Some(format!("{prefix}-{}", group.nodes.iter().position(|node| node.name == name)? + 1))
@@ -75,7 +75,11 @@ pub(crate) fn is_upgrade_percentage_trigger(trigger: Trigger) -> bool {
     matches!(trigger, Trigger::Phase { offset, .. } if trigger == placeholder_for_percent_trigger(offset))
 }
 
-pub(crate) fn read_faults(ctx: &mut ReadContext<'_>, item: &Item<'_>, cluster: FaultTargetCluster<'_>) -> ParsedFaults {
+pub(crate) fn read_faults(
+    ctx: &mut ReadContext<'_>,
+    item: &Item<'_>,
+    cluster: ClusterForFaultTargets<'_>,
+) -> ParsedFaults {
     let mut faults = ParsedFaults::default();
     for (specs, share) in item.tables().into_iter().filter_map(|reader| read_fault(ctx, reader, cluster)) {
         let indices = faults.specs.len()..faults.specs.len() + specs.len();
@@ -89,7 +93,7 @@ pub(crate) fn read_faults(ctx: &mut ReadContext<'_>, item: &Item<'_>, cluster: F
 pub(crate) fn read_fault(
     ctx: &mut ReadContext<'_>,
     mut reader: Reader<'_>,
-    cluster: FaultTargetCluster<'_>,
+    cluster: ClusterForFaultTargets<'_>,
 ) -> Option<(Vec<FaultSpec>, Option<Ratio>)> {
     let kind_item = reader.required("kind");
     let Some(kind) = kind_item.string().and_then(|name| find_fault_kind_or_report(ctx, &kind_item, name)) else {
@@ -126,7 +130,7 @@ fn read_fault_targets(
     ctx: &mut ReadContext<'_>,
     reader: &mut Reader<'_>,
     kind: &FaultEntry,
-    cluster: FaultTargetCluster<'_>,
+    cluster: ClusterForFaultTargets<'_>,
 ) -> Option<Vec<FaultTarget>> {
     match kind.aim {
         FaultTargetKind::Api => return Some(vec![FaultTarget::Api]),
@@ -144,7 +148,7 @@ fn read_fault_targets(
     }
     let resolve = |label: &str| FaultTarget::resolve(label, kind.aim, cluster.spec);
     match resolve(label)
-        .or_else(|unknown| cluster.positional_node_name(label).map_or(Err(unknown), |label| resolve(&label)))
+        .or_else(|unknown| cluster.pool_and_index_name_of_node(label).map_or(Err(unknown), |label| resolve(&label)))
     {
         Ok(target) => Some(vec![target]),
         Err(unknown) => {
@@ -158,7 +162,7 @@ fn read_fault_targets(
 fn read_fault_timing(
     ctx: &mut ReadContext<'_>,
     reader: &mut Reader<'_>,
-    cluster: FaultTargetCluster<'_>,
+    cluster: ClusterForFaultTargets<'_>,
 ) -> Option<FaultTiming> {
     let every = reader.optional("every");
     match every.is_given() {
@@ -192,7 +196,7 @@ fn read_recurring_fault_trigger(
 fn read_one_time_fault_trigger(
     ctx: &mut ReadContext<'_>,
     reader: &mut Reader<'_>,
-    cluster: FaultTargetCluster<'_>,
+    cluster: ClusterForFaultTargets<'_>,
 ) -> Option<FaultTiming> {
     let (at, offset_item) = (reader.required("at"), reader.optional("offset"));
     let offset = offset_item.span();
@@ -202,9 +206,8 @@ fn read_one_time_fault_trigger(
     let offset = offset.unwrap_or(Span::ZERO);
     let text = at.is_string().then(|| at.string()).flatten();
     let trigger = match text {
-        Some(text) if text.trim_end().ends_with('%') => read_progress_percentage(ctx, &at).map(|share| FaultTiming {
-            trigger: placeholder_for_percent_trigger(offset),
-            upgrade_progress: Some(share),
+        Some(text) if text.trim_end().ends_with('%') => read_upgrade_progress_percentage(ctx, &at).map(|share| {
+            FaultTiming { trigger: placeholder_for_percent_trigger(offset), upgrade_progress: Some(share) }
         }),
         // Parse `at` as an upgrade phase unless it starts like a number, so that a mistyped time gets an error about
         // times.
@@ -212,7 +215,7 @@ fn read_one_time_fault_trigger(
             let resolve = |text: &str| Trigger::phase(text, offset, cluster.spec);
             let by_node_name = || {
                 let (node, phase) = text.split_once(':')?;
-                Some(resolve(&format!("{}:{phase}", cluster.positional_node_name(node)?)))
+                Some(resolve(&format!("{}:{phase}", cluster.pool_and_index_name_of_node(node)?)))
             };
             match resolve(text).or_else(|unknown| by_node_name().unwrap_or(Err(unknown))) {
                 Ok(trigger) => Some(trigger.into()),
@@ -231,7 +234,7 @@ fn read_one_time_fault_trigger(
 }
 
 /// Reads `at = "50%"`: a fraction of the worker nodes to upgrade, which must be above zero.
-fn read_progress_percentage(ctx: &ReadContext<'_>, at_item: &Item<'_>) -> Option<Ratio> {
+fn read_upgrade_progress_percentage(ctx: &ReadContext<'_>, at_item: &Item<'_>) -> Option<Ratio> {
     let share = at_item.ratio()?;
     if share == Ratio::ZERO {
         let problem =

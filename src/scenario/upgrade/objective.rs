@@ -35,7 +35,7 @@ pub(crate) static PASS_CRITERIA_TABLE: TableDefinition = TableDefinition::new(&d
 ))
 .with_optionals(&[
     &OPTIONAL_MAX_LOST_REQUESTS,
-    &OPTIONAL_MAX_TIME_AT_RISK,
+    &OPTIONAL_MAX_REQUEST_LOSS_RISK_TIME,
     &OPTIONAL_MAX_QUORUM_LOSSES,
     &OPTIONAL_MAX_API_OUTAGE,
     &OPTIONAL_MAX_API_DEGRADED_TIME,
@@ -59,7 +59,7 @@ static OPTIONAL_MAX_LOST_REQUESTS: OptionalSetting = OptionalSetting::set_by_def
         ZERO_DOWNTIME_DEFAULT_SOURCE,
     ),
 );
-static OPTIONAL_MAX_TIME_AT_RISK: OptionalSetting = OptionalSetting::set_by_default(
+static OPTIONAL_MAX_REQUEST_LOSS_RISK_TIME: OptionalSetting = OptionalSetting::set_by_default(
     UNLIMITED_THRESHOLD_KEYWORD,
     &duration_setting(
         "max_exposed",
@@ -101,14 +101,14 @@ static OPTIONAL_MAX_API_DEGRADED_TIME: OptionalSetting = OptionalSetting::unset_
 );
 
 /// The setting that exists only in `[objective]` and not in `[objective.faults.N]`: `max_duration`.
-pub(crate) static FAULT_FREE_OBJECTIVE_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(crate) static UPGRADE_TIME_LIMIT_TABLE: TableDefinition = TableDefinition::new(&define_table(
     "duration",
     "The time limit for the whole upgrade.",
     &[],
-    &[NO_DEADLINE_DEFAULT_SOURCE],
+    &[NO_UPGRADE_TIME_LIMIT_SOURCE],
 ))
 .with_optionals(&[&OPTIONAL_MAX_UPGRADE_DURATION]);
-const NO_DEADLINE_DEFAULT_SOURCE: &str = "rollproof's choice: an upgrade may take any time unless you set a limit";
+const NO_UPGRADE_TIME_LIMIT_SOURCE: &str = "rollproof's choice: an upgrade may take any time unless you set a limit";
 static OPTIONAL_MAX_UPGRADE_DURATION: OptionalSetting = OptionalSetting::unset_by_default(
     UNLIMITED_THRESHOLD_KEYWORD,
     &interval_setting(
@@ -116,7 +116,7 @@ static OPTIONAL_MAX_UPGRADE_DURATION: OptionalSetting = OptionalSetting::unset_b
         "\"4h\"",
         "Maximum duration of the upgrade, including any time that it waits for a maintenance window. It does not apply \
          to runs in which `prove` injects faults. `any` means no limit.",
-        NO_DEADLINE_DEFAULT_SOURCE,
+        NO_UPGRADE_TIME_LIMIT_SOURCE,
     ),
 );
 
@@ -179,7 +179,7 @@ pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Pas
     };
     let fields = TableValues::read(&PASS_CRITERIA_TABLE, &mut reader);
     let named = read_invariant_names(ctx, &reader.optional("laws"));
-    let duration = TableValues::read(&FAULT_FREE_OBJECTIVE_TABLE, &mut reader);
+    let duration = TableValues::read(&UPGRADE_TIME_LIMIT_TABLE, &mut reader);
     let by_number = reader.optional("faults");
     reader.finish();
     let plain = pass_criteria_without_faults(ctx, &fields, named);

@@ -87,7 +87,7 @@ fn select_pool_upgrade_tool(
         let help = format!(
             "remove `{}`, or use one of these strategies: {}",
             table.path(),
-            backticked_tool_names(PER_POOL_UPGRADE_TOOLS.iter())
+            backticked_upgrade_tool_names(PER_POOL_UPGRADE_TOOLS.iter())
         );
         ctx.problems.report(Diagnostic::error(code::VALUE, message, table.place()).help(help));
         return None;
@@ -100,7 +100,8 @@ fn select_pool_upgrade_tool(
     if let Some(tool) = accepted().find(|tool| tool.name() == given) {
         return Some(tool);
     }
-    let choices = format!("with `{}`, a node pool can use {}", cluster.name(), backticked_tool_names(accepted()));
+    let choices =
+        format!("with `{}`, a node pool can use {}", cluster.name(), backticked_upgrade_tool_names(accepted()));
     let problem = if ctx.custom_catalog.find_strategy(given).is_ok() {
         let message = format!(
             "a node pool upgraded by `{given}` cannot be simulated in a cluster upgraded by `{}`",
@@ -116,7 +117,7 @@ fn select_pool_upgrade_tool(
     None
 }
 
-fn backticked_tool_names<'t>(tools: impl Iterator<Item = &'t PerPoolUpgradeTool>) -> String {
+fn backticked_upgrade_tool_names<'t>(tools: impl Iterator<Item = &'t PerPoolUpgradeTool>) -> String {
     tools.map(|tool| format!("`{}`", tool.name())).collect_vec().join(", ")
 }
 
@@ -138,7 +139,7 @@ impl PoolStrategies {
 
     /// Builds the simulation of the upgrade tool, with each node pool's own settings. Returns `None` if `strategy` has
     /// been replaced since those settings were read.
-    pub(crate) fn build_pool_upgrade_tool(&self, strategy: &SelectedStrategy) -> Option<Box<dyn Actor>> {
+    pub(crate) fn build_per_pool_upgrade_actor(&self, strategy: &SelectedStrategy) -> Option<Box<dyn Actor>> {
         std::ptr::eq(self.cluster_tool.strategy, strategy.entry)
             .then(|| self.cluster_tool.build_actor(&strategy.values, &self.pools))
     }
@@ -149,7 +150,9 @@ impl PoolStrategies {
 pub(crate) fn adapt_pools_to_new_strategy(root: &mut Table, old: Option<&str>, new: &str, problems: &Diagnostics) {
     for pool in root.tables_in_array_mut("node_pool").filter(|_| old != Some(new)) {
         pool.entries.retain_mut(|(key, value)| match &mut value.kind {
-            ValueKind::Table(table) if key.name == "strategy" => drop_incompatible_pool_keys(table, old, new, problems),
+            ValueKind::Table(table) if key.name == "strategy" => {
+                drop_pool_keys_new_strategy_lacks(table, old, new, problems)
+            }
             _ => true,
         });
     }
@@ -157,7 +160,7 @@ pub(crate) fn adapt_pools_to_new_strategy(root: &mut Table, old: Option<&str>, n
 
 /// Drops the keys of a pool's `strategy` table that do not work with strategy `new_strategy`. Returns whether any
 /// remain.
-fn drop_incompatible_pool_keys(
+fn drop_pool_keys_new_strategy_lacks(
     table: &mut Table,
     old_strategy: Option<&str>,
     new_strategy: &str,
@@ -208,7 +211,7 @@ pub(crate) fn pool_strategy_json_schema() -> Json {
             .into_iter()
             .filter(|(key, _)| tool.per_pool_setting_keys.contains(&key.as_str()))
         {
-            let tools = backticked_tool_names(
+            let tools = backticked_upgrade_tool_names(
                 PER_POOL_UPGRADE_TOOLS.iter().filter(|tool| tool.per_pool_setting_keys.contains(&key.as_str())),
             );
             if let Some(fields) = schema.as_object_mut() {

@@ -17,30 +17,30 @@ pub(crate) static SYNTHETIC_PROBE_TABLE: TableDefinition = TableDefinition::new(
     "A synthetic probe: a client that sends requests to etcd or the API server and records the results. It adds \
      simulation events and control-plane load.",
     &SYNTHETIC_PROBE_SETTINGS,
-    &[PROBE_DEFAULTS_SOURCE],
+    &[SYNTHETIC_PROBE_DEFAULTS_SOURCE],
 ))
 .with_optionals(&[&OPTIONAL_MAX_IN_FLIGHT_REQUESTS, &OPTIONAL_PROBE_STOP_TIME]);
-const PROBE_DEFAULTS_SOURCE: &str =
+const SYNTHETIC_PROBE_DEFAULTS_SOURCE: &str =
     "rollproof's choice: this default is arbitrary, because no real tool defines one for a synthetic probe";
 static SYNTHETIC_PROBE_SETTINGS: [Setting; 5] = [
     interval_setting(
         "interval",
         "\"50ms\"",
         "How long the synthetic probe sleeps between requests.",
-        PROBE_DEFAULTS_SOURCE,
+        SYNTHETIC_PROBE_DEFAULTS_SOURCE,
     ),
     dist_setting(
         "overhead",
         "\"0s\"",
         "Extra time that the synthetic probe needs to start each request, in addition to `interval`, as in a shell \
          loop.",
-        PROBE_DEFAULTS_SOURCE,
+        SYNTHETIC_PROBE_DEFAULTS_SOURCE,
     ),
     dist_setting(
         "reaction",
         "\"0s\"",
         "Delay between a response's arrival and the moment the synthetic probe records it.",
-        PROBE_DEFAULTS_SOURCE,
+        SYNTHETIC_PROBE_DEFAULTS_SOURCE,
     ),
     interval_setting(
         "timeout",
@@ -52,7 +52,7 @@ static SYNTHETIC_PROBE_SETTINGS: [Setting; 5] = [
         "from",
         "\"0s\"",
         "Time at which the synthetic probe starts, from the start of the run.",
-        PROBE_DEFAULTS_SOURCE,
+        SYNTHETIC_PROBE_DEFAULTS_SOURCE,
     ),
 ];
 static OPTIONAL_MAX_IN_FLIGHT_REQUESTS: OptionalSetting = OptionalSetting::unset_by_default(
@@ -63,7 +63,7 @@ static OPTIONAL_MAX_IN_FLIGHT_REQUESTS: OptionalSetting = OptionalSetting::unset
         1..=1_000_000,
         "100",
         "Maximum number of in-flight requests. At this limit, the synthetic probe waits for one to finish.",
-        PROBE_DEFAULTS_SOURCE,
+        SYNTHETIC_PROBE_DEFAULTS_SOURCE,
     ),
 );
 static OPTIONAL_PROBE_STOP_TIME: OptionalSetting = OptionalSetting::unset_by_default(
@@ -72,7 +72,7 @@ static OPTIONAL_PROBE_STOP_TIME: OptionalSetting = OptionalSetting::unset_by_def
         "until",
         "\"1h\"",
         "Time at which the synthetic probe stops, from the start of the run. `end` means the end of the run.",
-        PROBE_DEFAULTS_SOURCE,
+        SYNTHETIC_PROBE_DEFAULTS_SOURCE,
     ),
 );
 

@@ -8,7 +8,7 @@ use crate::config::{
 };
 use crate::scenario::context::{ReadContext, toml_string_literal, unknown_name_help};
 use crate::scenario::custom_definitions::Extensions;
-use crate::scenario::infrastructure::preserve_kops_and_managed_settings;
+use crate::scenario::infrastructure::carry_over_kops_and_cloud_provider;
 use crate::scenario::platform::pool::ParsedPool;
 use crate::strategy::catalog::{CATALOG, StrategyEntry};
 use crate::strategy::checks::setting_checks::check_upgrade_settings;
@@ -137,13 +137,13 @@ pub(crate) fn replace_scenario_strategy(
     let Some(change) = Override::parse(&argument, "--strategy", sources, problems) else { return };
     let old = crate::scenario::cloud::strategy_name(root).map(str::to_owned);
     if let Some(old) = old.as_deref().filter(|_| name == RUNBOOK_STRATEGY.entry.name) {
-        preserve_kops_and_managed_settings(root, old, custom_catalog);
+        carry_over_kops_and_cloud_provider(root, old, custom_catalog);
     }
     super::pool_strategy::adapt_pools_to_new_strategy(root, old.as_deref(), name, problems);
     if let (Ok(entry), Some(table)) = (custom_catalog.find_strategy(name), root.child_table_mut("strategy")) {
         let all = custom_catalog.all_strategies().map(|strategy| strategy.entry).collect_vec();
         table.entries.retain(|(key, _)| {
-            let ignored = is_other_strategy_key(&key.name, entry.entry, &all);
+            let ignored = is_setting_of_other_strategy_only(&key.name, entry.entry, &all);
             if ignored {
                 let message = format!("`strategy.{}` is ignored: strategy `{name}` has no such setting", key.name);
                 problems.report(Diagnostic::warning(code::UNKNOWN_KEY, message, key.place));
@@ -151,7 +151,7 @@ pub(crate) fn replace_scenario_strategy(
             !ignored
         });
         if old.as_deref() != Some(name) {
-            drop_settings_strategy_rejects(table, entry.entry, problems);
+            drop_values_invalid_for_new_strategy(table, entry.entry, problems);
         }
     }
     change.apply(root, &[], problems);
@@ -159,7 +159,11 @@ pub(crate) fn replace_scenario_strategy(
 
 /// Removes from `[strategy]`, with a warning, the values that `new_strategy` would reject. Only values from the same
 /// file or argument as `strategy.name` are removed: others, as from `--set`, are meant for `new_strategy`.
-fn drop_settings_strategy_rejects(table: &mut Table, new_strategy: &'static CatalogEntry, problems: &Diagnostics) {
+fn drop_values_invalid_for_new_strategy(
+    table: &mut Table,
+    new_strategy: &'static CatalogEntry,
+    problems: &Diagnostics,
+) {
     let source = |place: InputLocation| if let InputLocation::At(source, _) = place { Some(source) } else { None };
     let own_source = table.get("name").and_then(|name| source(name.place));
     let unreported = Diagnostics::new();
@@ -178,7 +182,7 @@ fn drop_settings_strategy_rejects(table: &mut Table, new_strategy: &'static Cata
 }
 
 /// Whether `key` is a setting of some upgrade strategy, but not of `strategy`. False for an unknown key.
-fn is_other_strategy_key(key: &str, strategy: &CatalogEntry, all_strategies: &[&CatalogEntry]) -> bool {
+fn is_setting_of_other_strategy_only(key: &str, strategy: &CatalogEntry, all_strategies: &[&CatalogEntry]) -> bool {
     let has = |entry: &CatalogEntry| entry.settings.iter().any(|setting| setting.key == key);
     let foreign = all_strategies.iter().any(|entry| has(entry)) || key == UPGRADE_PLAN_STAGES_KEY;
     key != "name"
@@ -202,12 +206,12 @@ mod tests {
     #[test]
     fn only_settings_of_other_strategies_are_ignored() {
         let all = [&TEST_STRATEGY_WITH_SURGE, &TEST_STRATEGY_WITHOUT_SURGE];
-        assert!(is_other_strategy_key("surge", &TEST_STRATEGY_WITHOUT_SURGE, &all));
-        assert!(!is_other_strategy_key("surge", &TEST_STRATEGY_WITH_SURGE, &all));
+        assert!(is_setting_of_other_strategy_only("surge", &TEST_STRATEGY_WITHOUT_SURGE, &all));
+        assert!(!is_setting_of_other_strategy_only("surge", &TEST_STRATEGY_WITH_SURGE, &all));
         assert!(
-            !is_other_strategy_key("surgee", &TEST_STRATEGY_WITHOUT_SURGE, &all),
+            !is_setting_of_other_strategy_only("surgee", &TEST_STRATEGY_WITHOUT_SURGE, &all),
             "a slip is the reader's to report"
         );
-        assert!(!is_other_strategy_key("name", &TEST_STRATEGY_WITHOUT_SURGE, &all));
+        assert!(!is_setting_of_other_strategy_only("name", &TEST_STRATEGY_WITHOUT_SURGE, &all));
     }
 }

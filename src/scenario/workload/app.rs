@@ -24,7 +24,7 @@ use crate::world::spec::{
     VolumeSpec, WorkloadKind,
 };
 
-const WORKLOAD_FEATURE_OFF_KEYWORD: &str = "none";
+const DISABLED_WORKLOAD_FEATURE_KEYWORD: &str = "none";
 
 /// Value of the system-cluster-critical PriorityClass. Source: kubernetes `pkg/apis/scheduling/types.go`.
 const SYSTEM_CLUSTER_CRITICAL_PRIORITY: u32 = 2_000_000_000;
@@ -43,7 +43,7 @@ pub(crate) fn read_workloads<'a>(
             ctx.problems.report(Diagnostic::error(code::VALUE, message, key.place).help(help));
         }
         if let Some(reader) = value.table() {
-            apps.push(read_app(ctx, key, reader, pools, control_plane));
+            apps.push(read_workload_table(ctx, key, reader, pools, control_plane));
         }
     }
     resolve_hpa_metrics_servers(ctx, &mut apps);
@@ -73,7 +73,7 @@ fn read_hpa(
     if write_if_feature_is_off(ctx, "hpa", item) {
         return (None, None);
     }
-    let Some(reader) = item.table_or(WORKLOAD_FEATURE_OFF_KEYWORD) else { return (None, None) };
+    let Some(reader) = item.table_or(DISABLED_WORKLOAD_FEATURE_KEYWORD) else { return (None, None) };
     let fields = TableValues::read_rejecting_unknown_keys(&HPA_TABLE, reader);
     let values = &fields.values;
     ctx.resolved_toml
@@ -104,7 +104,7 @@ fn read_hpa(
     (Some(HpaSpec { min, max: max.max(min), target, metrics: None }), metrics)
 }
 
-fn read_app<'a>(
+fn read_workload_table<'a>(
     ctx: &mut ReadContext<'_>,
     key: &Key,
     mut reader: Reader<'a>,
@@ -118,7 +118,7 @@ fn read_app<'a>(
     ctx.resolved_toml.write_lines(&pods.toml_lines);
     let role = super::role::read_workload_role(ctx, &mut reader);
     let object = super::objects::read_object_name(ctx, &mut reader);
-    let limit = super::workload_limit::read_time_at_risk_limit(ctx, &mut reader);
+    let limit = super::workload_limit::read_request_loss_risk_time_limit(ctx, &mut reader);
     let mut network = ParsedWorkloadNetwork::read(ctx, &mut reader);
     let probes = ["readiness", "liveness", "startup"]
         .map(|probe| read_container_probe(ctx, &header, probe, &reader.optional(probe)));
@@ -207,7 +207,7 @@ fn read_container_probe(ctx: &mut ReadContext<'_>, header: &str, name: &str, ite
     if write_if_feature_is_off(ctx, name, item) {
         return None;
     }
-    let fields = item.table_or(WORKLOAD_FEATURE_OFF_KEYWORD).map_or_else(
+    let fields = item.table_or(DISABLED_WORKLOAD_FEATURE_KEYWORD).map_or_else(
         || TableValues::defaults(&CONTAINER_PROBE_TABLE),
         |reader| TableValues::read_rejecting_unknown_keys(&CONTAINER_PROBE_TABLE, reader),
     );
@@ -228,12 +228,12 @@ fn read_container_probe(ctx: &mut ReadContext<'_>, header: &str, name: &str, ite
 
 /// Returns whether the workload's `key` is absent or `"none"`. If so, writes `key = "none"` to the resolved scenario.
 fn write_if_feature_is_off(ctx: &mut ReadContext<'_>, key: &str, item: &Item<'_>) -> bool {
-    if item.is_given() && !item.is_keyword(WORKLOAD_FEATURE_OFF_KEYWORD) {
+    if item.is_given() && !item.is_keyword(DISABLED_WORKLOAD_FEATURE_KEYWORD) {
         return false;
     }
     let comment =
         if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
-    ctx.resolved_toml.write_line(&format!("{key} = \"{WORKLOAD_FEATURE_OFF_KEYWORD}\"{comment}"));
+    ctx.resolved_toml.write_line(&format!("{key} = \"{DISABLED_WORKLOAD_FEATURE_KEYWORD}\"{comment}"));
     true
 }
 
@@ -245,7 +245,7 @@ fn read_pdb(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> Option<
     if write_if_feature_is_off(ctx, "pdb", item) {
         return None;
     }
-    let mut reader = item.table_or(WORKLOAD_FEATURE_OFF_KEYWORD)?;
+    let mut reader = item.table_or(DISABLED_WORKLOAD_FEATURE_KEYWORD)?;
     let parsed = pdb::read_pdb(&mut reader);
     reader.finish();
     let parsed = parsed?;
@@ -257,7 +257,8 @@ fn read_volume(ctx: &mut ReadContext<'_>, header: &str, kind: WorkloadKind, item
     if write_if_feature_is_off(ctx, "volume", item) {
         return None;
     }
-    let fields = TableValues::read_rejecting_unknown_keys(&VOLUME_TABLE, item.table_or(WORKLOAD_FEATURE_OFF_KEYWORD)?);
+    let fields =
+        TableValues::read_rejecting_unknown_keys(&VOLUME_TABLE, item.table_or(DISABLED_WORKLOAD_FEATURE_KEYWORD)?);
     let texts = fields.to_toml_lines().iter().map(|line| strip_toml_default_comment(line)).collect_vec();
     ctx.resolved_toml.write_line(&format!("volume = {{ {} }}", texts.join(", ")));
     if matches!(kind, WorkloadKind::DaemonSet { .. }) {
@@ -291,7 +292,7 @@ fn read_load_balancer(
     }
     let chosen = SERVICE_LOAD_BALANCER_PRESETS
         .read_with_default(item, ctx.cloud.map(|cloud| cloud.default_balancer_preset(has_local_traffic_policy(item))));
-    ctx.record_default_preset("load balancers for Services", &chosen);
+    ctx.record_if_cloud_default_preset("load balancers for Services", &chosen);
     ctx.resolved_toml.write_table(&format!("[{header}.load_balancer]"), &chosen.to_toml_lines());
     Some(build_load_balancer_spec(&chosen.fields.values))
 }
@@ -427,7 +428,7 @@ fn read_rollout(
 }
 
 fn read_proxy_settings(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> Option<RouterSpec> {
-    if !item.is_given() || item.is_keyword(WORKLOAD_FEATURE_OFF_KEYWORD) {
+    if !item.is_given() || item.is_keyword(DISABLED_WORKLOAD_FEATURE_KEYWORD) {
         return None;
     }
     let chosen = INGRESS_CONTROLLER_PRESETS.read(item);

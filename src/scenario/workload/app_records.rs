@@ -2,7 +2,7 @@
 
 use crate::base::Span;
 use crate::config::constructors::{
-    UNITLESS_POD_REQUEST_WARN_BELOW, bool_setting, count_setting, define_table, dist_setting, duration_setting,
+    SUSPICIOUS_POD_REQUEST_THRESHOLD, bool_setting, count_setting, define_table, dist_setting, duration_setting,
     estimate, interval_setting, resource_setting, setting,
 };
 use crate::config::quantity::MAX_DURATION;
@@ -22,8 +22,8 @@ pub(crate) static WORKLOAD_TABLE: TableDefinition = TableDefinition::new(&define
 .with_optionals(&[
     &OPTIONAL_ELIGIBLE_NODE_POOLS,
     &OPTIONAL_POD_REQUEST_CONCURRENCY,
-    &OPTIONAL_LATENCY_WHEN_BUSY,
-    &OPTIONAL_ROLLOUT_RESTART_TIME,
+    &OPTIONAL_LATENCY_WHILE_NODES_ARE_BUSY,
+    &OPTIONAL_ROLLOUT_RESTART_AT,
 ]);
 static WORKLOAD_SETTINGS: [Setting; 26] = [
     setting(
@@ -84,7 +84,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
     resource_setting(
         "cpu",
         Resource::Cpu,
-        UNITLESS_POD_REQUEST_WARN_BELOW,
+        SUSPICIOUS_POD_REQUEST_THRESHOLD,
         0..=1_000_000,
         "100",
         "CPU request of each pod (resources.requests.cpu).",
@@ -93,7 +93,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
     resource_setting(
         "memory",
         Resource::Memory,
-        UNITLESS_POD_REQUEST_WARN_BELOW,
+        SUSPICIOUS_POD_REQUEST_THRESHOLD,
         0..=100_000_000,
         "200",
         "Memory request of each pod (resources.requests.memory).",
@@ -251,7 +251,7 @@ static OPTIONAL_POD_REQUEST_CONCURRENCY: OptionalSetting = OptionalSetting::unse
         "Go net/http: one goroutine per connection, with no limit",
     ),
 );
-static OPTIONAL_LATENCY_WHEN_BUSY: OptionalSetting = OptionalSetting::unset_by_default(
+static OPTIONAL_LATENCY_WHILE_NODES_ARE_BUSY: OptionalSetting = OptionalSetting::unset_by_default(
     "none",
     &dist_setting(
         "latency_busy",
@@ -262,7 +262,7 @@ static OPTIONAL_LATENCY_WHEN_BUSY: OptionalSetting = OptionalSetting::unset_by_d
          is set",
     ),
 );
-static OPTIONAL_ROLLOUT_RESTART_TIME: OptionalSetting = OptionalSetting::unset_by_default(
+static OPTIONAL_ROLLOUT_RESTART_AT: OptionalSetting = OptionalSetting::unset_by_default(
     "never",
     &duration_setting(
         "restart_at",
@@ -280,7 +280,7 @@ pub(crate) static CONTAINER_PROBE_TABLE: TableDefinition = TableDefinition::new(
     &CONTAINER_PROBE_SETTINGS,
     &[CORE_V1_API_DEFAULTS_SOURCE],
 ));
-const MIN_ONE_SECOND_DURATION_KIND: SettingKind = SettingKind::Duration { min: Span::secs(1), max: MAX_DURATION };
+const DURATION_OF_AT_LEAST_ONE_SECOND: SettingKind = SettingKind::Duration { min: Span::secs(1), max: MAX_DURATION };
 static CONTAINER_PROBE_SETTINGS: [Setting; 5] = [
     duration_setting(
         "initial_delay",
@@ -290,14 +290,14 @@ static CONTAINER_PROBE_SETTINGS: [Setting; 5] = [
     ),
     setting(
         "period",
-        MIN_ONE_SECOND_DURATION_KIND,
+        DURATION_OF_AT_LEAST_ONE_SECOND,
         "\"10s\"",
         "Interval between probes (periodSeconds).",
         CORE_V1_API_DEFAULTS_SOURCE,
     ),
     setting(
         "timeout",
-        MIN_ONE_SECOND_DURATION_KIND,
+        DURATION_OF_AT_LEAST_ONE_SECOND,
         "\"1s\"",
         "Time after which an unanswered probe counts as failed (timeoutSeconds).",
         CORE_V1_API_DEFAULTS_SOURCE,
@@ -384,10 +384,10 @@ pub(crate) static HPA_TABLE: TableDefinition = TableDefinition::new(&define_tabl
     "hpa",
     "A HorizontalPodAutoscaler (HPA) for the workload.",
     &HPA_SETTINGS,
-    &[HPA_SOURCE, "metrics-server README.md"],
+    &[HPA_DEFAULTS_SOURCE, "metrics-server README.md"],
 ))
 .with_optionals(&[&OPTIONAL_HPA_TARGET_RATE, &OPTIONAL_HPA_METRICS_SERVER]);
-const HPA_SOURCE: &str = "kubernetes pkg/apis/autoscaling/v2/defaults.go";
+const HPA_DEFAULTS_SOURCE: &str = "kubernetes pkg/apis/autoscaling/v2/defaults.go";
 static HPA_SETTINGS: [Setting; 4] = [
     count_setting(
         "min",
@@ -395,7 +395,7 @@ static HPA_SETTINGS: [Setting; 4] = [
         1..=1_000_000,
         "1",
         "Lowest number of replicas that the HPA scales down to (minReplicas).",
-        HPA_SOURCE,
+        HPA_DEFAULTS_SOURCE,
     ),
     count_setting(
         "max",
@@ -410,7 +410,7 @@ static HPA_SETTINGS: [Setting; 4] = [
         SettingKind::Ratio,
         "0.8",
         "The HPA's target CPU usage, as a fraction of each pod's CPU request (averageUtilization).",
-        HPA_SOURCE,
+        HPA_DEFAULTS_SOURCE,
     ),
     interval_setting(
         "cpu_time",

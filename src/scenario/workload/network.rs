@@ -15,8 +15,8 @@ use crate::scenario::context::ReadContext;
 use crate::scenario::settings::section::{TableDefinition, TableValues, find_name_index_or_report};
 use crate::world::ids::{AppId, GroupId};
 use crate::world::spec::{
-    ClientAddressing, ClientGroupSpec, ClientPlacement, Connections, DnsCacheRefresh, DnsCacheSettings, DnsQueries,
-    L2Announcement, L2AnnouncerElection, Lameduck, NetworkSpec, ServiceKind,
+    ClientAddressing, ClientGroupSpec, ClientPlacement, Connections, DnsCacheRefresh, DnsCacheSettings,
+    DnsClientSettings, L2Announcement, L2AnnouncerElection, Lameduck, NetworkSpec, ServiceKind,
 };
 
 const DNS_ADDON_NAME: &str = "dns";
@@ -74,14 +74,14 @@ impl<'a> ParsedWorkloadNetwork<'a> {
 }
 
 /// The `dns_queries` and `address_cache` keys of a client group, before they are parsed.
-pub(super) struct ClientAddressingItems<'a> {
+pub(super) struct UnparsedClientDnsKeys<'a> {
     dns_queries: Item<'a>,
     address_cache: Item<'a>,
 }
 
-impl<'a> ClientAddressingItems<'a> {
-    pub(super) fn take_from_client_table(reader: &mut Reader<'a>) -> ClientAddressingItems<'a> {
-        ClientAddressingItems {
+impl<'a> UnparsedClientDnsKeys<'a> {
+    pub(super) fn take_from_client_table(reader: &mut Reader<'a>) -> UnparsedClientDnsKeys<'a> {
+        UnparsedClientDnsKeys {
             dns_queries: reader.optional("dns_queries"),
             address_cache: reader.optional("address_cache"),
         }
@@ -93,10 +93,11 @@ impl<'a> ClientAddressingItems<'a> {
         ctx: &mut ReadContext<'_>,
         group: &ClientGroupSpec,
     ) -> Option<ClientAddressing> {
-        let queries = read_table_unless_none(ctx, &DNS_QUERIES_TABLE, &self.dns_queries).map(|fields| DnsQueries {
-            reuses_ports: fields.values.choice("ports") == "reused",
-            tolerates_stale_entries: fields.values.flag("tolerate_stale"),
-        });
+        let queries =
+            read_table_unless_none(ctx, &DNS_QUERIES_TABLE, &self.dns_queries).map(|fields| DnsClientSettings {
+                reuses_ports: fields.values.choice("ports") == "reused",
+                tolerates_stale_entries: fields.values.flag("tolerate_stale"),
+            });
         let cache = read_table_unless_none(ctx, &CLIENT_ADDRESS_CACHE_TABLE, &self.address_cache).map(|fields| {
             DnsCacheSettings {
                 refresh: match fields.values.choice("refresh") {
@@ -153,7 +154,7 @@ pub(crate) fn build_network_spec(
             DNS_ADDON_NAME => network.dns_apps.push(id),
             CNI_PROXY_ADDON_NAME => {
                 network.has_ebpf_proxy = true;
-                check_single_service_proxy(app, apps, problems);
+                check_only_one_kube_proxy_workload(app, apps, problems);
             }
             _ => {}
         }
@@ -163,7 +164,7 @@ pub(crate) fn build_network_spec(
     network
 }
 
-fn check_single_service_proxy(plugin: &ParsedApp<'_>, apps: &[ParsedApp<'_>], problems: &Diagnostics) {
+fn check_only_one_kube_proxy_workload(plugin: &ParsedApp<'_>, apps: &[ParsedApp<'_>], problems: &Diagnostics) {
     if let Some(other) = apps.iter().find(|app| app.spec.is_kube_proxy && app.spec.name != plugin.spec.name) {
         let message =
             format!("`{}` replaces kube-proxy, but `{}` also implements Services", plugin.spec.name, other.spec.name);

@@ -17,7 +17,7 @@ use crate::world::spec::{
 };
 
 pub(crate) static REPLICATION_TABLE: TableDefinition = TableDefinition::new(&REPLICATION_SETTINGS_SCHEMA);
-pub(crate) static OPERATOR_TABLE: TableDefinition = TableDefinition::new(&OPERATOR_SETTINGS_SCHEMA);
+pub(crate) static APP_OPERATOR_TABLE: TableDefinition = TableDefinition::new(&OPERATOR_SETTINGS_SCHEMA);
 pub(crate) static WEBHOOK_EVICTIONS_TABLE: TableDefinition = TableDefinition::new(&EVICTION_WEBHOOK_SCHEMA);
 
 /// The keys of `replication` that list workloads, each with its description.
@@ -54,7 +54,7 @@ pub(crate) fn read_operator_settings<'a>(
     let entries = entries.iter().filter_map(|(key, item)| Some((key.name.clone(), item.string()?.to_owned())));
     let fields = entries.collect_map();
     keys.pdb_place = reader.place_of("pdb");
-    let own = TableValues::read_rejecting_unknown_keys(&OPERATOR_TABLE, reader);
+    let own = TableValues::read_rejecting_unknown_keys(&APP_OPERATOR_TABLE, reader);
     ctx.resolved_toml.write_table(&format!("[{header}.operator]"), &own.to_toml_lines());
     fields.iter().for_each(|(key, field)| {
         ctx.resolved_toml.write_line(&format!("fields.{} = {}", printed_key(key), toml_string_literal(field)))
@@ -87,7 +87,7 @@ fn resolve_workload_names(problems: &Diagnostics, list: &Item<'_>, apps: &[Parse
 }
 
 /// Reads the `evictions` table of the webhook `spec`, which has the id `webhook`.
-pub(crate) fn read_eviction_hook(
+pub(crate) fn read_webhook_evictions_table(
     ctx: &mut ReadContext<'_>,
     item: &Item<'_>,
     webhook: WebhookId,
@@ -121,7 +121,7 @@ pub(crate) fn read_eviction_hook(
 }
 
 /// Resolves and checks the `replication` and `operator` tables of all workloads, and stores them in `layout.operators`.
-pub(crate) fn add_operators_to_layout(
+pub(crate) fn resolve_app_operators_into_layout(
     apps: &[ParsedApp<'_>],
     eviction_hooks: Vec<EvictionHook>,
     spec: &mut Spec,
@@ -199,7 +199,7 @@ impl ParsedReplication<'_> {
             min_in_sync: values.count("min_in_sync") as u32,
             spreads_over_nodes: values.choice("failure_domain") == "node",
             catch_up_time: values.dist("catch_up"),
-            leader: values.flag("leader").then(|| build_leader_spec(values, initial_leader_node)),
+            leader: values.flag("leader").then(|| build_app_leadership_spec(values, initial_leader_node)),
             client_retry_period: values.span("client_retry"),
             delays_shutdown_until_safe: values.flag("waits_to_stop"),
             node_storage: parsed.spec.is_daemon().then_some(storage),
@@ -231,7 +231,7 @@ impl ParsedReplication<'_> {
     }
 }
 
-fn build_leader_spec(values: &SettingValues, initial_node: Option<NodeId>) -> AppLeadershipSpec {
+fn build_app_leadership_spec(values: &SettingValues, initial_node: Option<NodeId>) -> AppLeadershipSpec {
     AppLeadershipSpec {
         switchover: match values.choice("switchover") {
             "on-stop" => LeaderSwitchover::OnStop,

@@ -23,7 +23,7 @@ pub(crate) struct ParsedApp<'a> {
     pub(crate) network: ParsedWorkloadNetwork<'a>,
     pub(crate) role: Option<WorkloadRole>,
     pub(crate) object_name: ObjectName,
-    pub(crate) time_at_risk_limit: Option<TimeAtRiskLimit>,
+    pub(crate) time_at_risk_limit: Option<RequestLossRiskTimeLimit>,
     pub(crate) place: InputLocation,
     /// The name of the workload that serves this workload's HPA metrics, and the location of that name.
     pub(super) hpa_metrics_provider: Option<(String, InputLocation)>,
@@ -72,7 +72,7 @@ pub(super) struct ParsedReplication<'a> {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct TimeAtRiskLimit {
+pub(crate) struct RequestLossRiskTimeLimit {
     pub(super) max_duration: Span,
     pub(super) place: InputLocation,
 }

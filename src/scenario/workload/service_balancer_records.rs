@@ -31,7 +31,8 @@ pub(crate) static SERVICE_LOAD_BALANCER_PRESETS: PresetCatalog = PresetCatalog {
     source: "kubernetes cloud-provider aws.go: a Classic ELB unless an annotation selects another type",
 };
 
-const NO_READINESS_GATE_DEFAULT: (&str, &str) = ("false", "kubernetes: a pod has no readiness gates by default");
+const READINESS_GATE_OFF_VALUE_AND_SOURCE: (&str, &str) =
+    ("false", "kubernetes: a pod has no readiness gates by default");
 
 static ELB_CLASSIC_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
     "elb-classic",
@@ -70,7 +71,7 @@ static ELB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancerDefault
         draining_timeout: "\"0s\"",
         on_unhealthy: ("\"cut\"", ELB_CONNECTION_DRAINING_SOURCE),
     },
-    readiness_gate: NO_READINESS_GATE_DEFAULT,
+    readiness_gate: READINESS_GATE_OFF_VALUE_AND_SOURCE,
 });
 
 static NLB_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
@@ -126,7 +127,7 @@ const fn nlb_settings(
             draining_timeout: "\"300s\"",
             on_unhealthy: ("\"cut\"", NLB_TARGET_REMOVAL_SOURCE),
         },
-        readiness_gate: NO_READINESS_GATE_DEFAULT,
+        readiness_gate: READINESS_GATE_OFF_VALUE_AND_SOURCE,
     })
 }
 static NLB_SETTINGS: [Setting; 17] = nlb_settings(
@@ -266,7 +267,7 @@ const fn google_l4_balancer_settings(
                 "Google Cloud documentation, connection tracking: TCP connections persist on unhealthy backends",
             ),
         },
-        readiness_gate: NO_READINESS_GATE_DEFAULT,
+        readiness_gate: READINESS_GATE_OFF_VALUE_AND_SOURCE,
     })
 }
 static GOOGLE_L4_LB_SETTINGS: [Setting; 17] = google_l4_balancer_settings("\"Cluster\"", "\"8s\"", "3");
@@ -324,11 +325,11 @@ static AZURE_LB_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_tab
     "azure",
     "An Azure Standard Load Balancer, as configured by AKS.",
     &AZURE_LB_SETTINGS,
-    &[AZURE_HEALTH_PROBE_SOURCE, AZURE_ESTABLISHED_FLOWS_SOURCE],
+    &[AZURE_HEALTH_PROBE_SOURCE, AZURE_LB_KEEPS_OPEN_FLOWS_SOURCE],
 ));
 const AZURE_HEALTH_PROBE_SOURCE: &str =
     "cloud-provider-azure pkg/consts: HealthProbeDefaultProbeInterval 5, DefaultNumOfProbe 2";
-const AZURE_ESTABLISHED_FLOWS_SOURCE: &str =
+const AZURE_LB_KEEPS_OPEN_FLOWS_SOURCE: &str =
     "Azure Load Balancer documentation, health probes: established TCP flows continue when an instance's probe fails";
 static AZURE_LB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancerDefaults {
     source: AZURE_HEALTH_PROBE_SOURCE,
@@ -357,11 +358,11 @@ static AZURE_LB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancerDe
         "Azure Load Balancer documentation, health probes: when all probes fail, no new flows are forwarded",
     ),
     target_removal: LbTargetRemovalDefaults {
-        on_deregistered: ("\"keep\"", AZURE_ESTABLISHED_FLOWS_SOURCE),
+        on_deregistered: ("\"keep\"", AZURE_LB_KEEPS_OPEN_FLOWS_SOURCE),
         draining_timeout: "\"0s\"",
-        on_unhealthy: ("\"keep\"", AZURE_ESTABLISHED_FLOWS_SOURCE),
+        on_unhealthy: ("\"keep\"", AZURE_LB_KEEPS_OPEN_FLOWS_SOURCE),
     },
-    readiness_gate: NO_READINESS_GATE_DEFAULT,
+    readiness_gate: READINESS_GATE_OFF_VALUE_AND_SOURCE,
 });
 
 /// The preset for a load balancer of unknown type. It causes no request failures, and hides none that pods cause.
@@ -397,5 +398,5 @@ static GENERIC_LB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancer
         draining_timeout: "\"0s\"",
         on_unhealthy: ("\"keep\"", GENERIC_LOAD_BALANCER_SOURCE),
     },
-    readiness_gate: NO_READINESS_GATE_DEFAULT,
+    readiness_gate: READINESS_GATE_OFF_VALUE_AND_SOURCE,
 });

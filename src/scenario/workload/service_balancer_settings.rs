@@ -156,11 +156,11 @@ const fn lb_propagation_delay_settings(defaults: &LbPropagationDelays) -> [Setti
 }
 
 const fn lb_target_removal_settings(defaults: &LbTargetRemovalDefaults) -> [Setting; 3] {
-    const KEEP_OR_CUT_KIND: SettingKind = SettingKind::Choice(&["keep", "cut"]);
+    const KEEP_OR_CUT_CONNECTIONS_CHOICE: SettingKind = SettingKind::Choice(&["keep", "cut"]);
     [
         setting(
             "on_deregistered",
-            KEEP_OR_CUT_KIND,
+            KEEP_OR_CUT_CONNECTIONS_CHOICE,
             defaults.on_deregistered.0,
             "Handling of open connections to a deregistered target: `keep` leaves them open until either side closes \
              them; `cut` closes them after `draining`.",
@@ -175,7 +175,7 @@ const fn lb_target_removal_settings(defaults: &LbTargetRemovalDefaults) -> [Sett
         ),
         setting(
             "on_down",
-            KEEP_OR_CUT_KIND,
+            KEEP_OR_CUT_CONNECTIONS_CHOICE,
             defaults.on_unhealthy.0,
             "Whether the load balancer keeps (`keep`) or closes (`cut`) open connections to a target that is marked \
              unhealthy.",

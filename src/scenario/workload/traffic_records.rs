@@ -11,10 +11,10 @@ pub(crate) static CLIENT_GROUP_TABLE: TableDefinition = TableDefinition::new(&de
     "traffic",
     "A group of identical clients that send requests to the workload.",
     &CLIENT_GROUP_SETTINGS,
-    &[SIMPLEST_CLIENT_DEFAULT_SOURCE],
+    &[CLIENT_DEFAULTS_SOURCE],
 ))
 .with_optionals(&[&OPTIONAL_RETRY_BUDGET]);
-const SIMPLEST_CLIENT_DEFAULT_SOURCE: &str = "rollproof's choice: clients default to the simplest behaviour";
+const CLIENT_DEFAULTS_SOURCE: &str = "rollproof's choice: clients default to the simplest behaviour";
 static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
     setting(
         "connections",
@@ -22,7 +22,7 @@ static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
         "\"new\"",
         "How clients connect. `new`: one connection per request; `kept-alive`: a pool of keep-alive connections; \
          `stream`: long-lived streams.",
-        SIMPLEST_CLIENT_DEFAULT_SOURCE,
+        CLIENT_DEFAULTS_SOURCE,
     ),
     setting(
         "pool",
@@ -31,7 +31,7 @@ static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
         "How clients reuse keep-alive connections. `fixed`: each request uses any of `pool_size` connections; \
          `last-used`: the pool grows on demand and each request uses the most recently used idle connection (Go \
          net/http, Apache HttpAsyncClient).",
-        SIMPLEST_CLIENT_DEFAULT_SOURCE,
+        CLIENT_DEFAULTS_SOURCE,
     ),
     count_setting(
         "pool_size",
@@ -47,14 +47,14 @@ static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
         1..=1_000_000,
         "10",
         "Total number of streams that the client group keeps open, with `connections = \"stream\"`.",
-        SIMPLEST_CLIENT_DEFAULT_SOURCE,
+        CLIENT_DEFAULTS_SOURCE,
     ),
     setting(
         "rps",
         SettingKind::Rate,
         "10",
         "Total requests per second that the client group sends at the start of the run.",
-        SIMPLEST_CLIENT_DEFAULT_SOURCE,
+        CLIENT_DEFAULTS_SOURCE,
     ),
     setting(
         "arrivals",
@@ -76,7 +76,7 @@ static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
         0..=100,
         "0",
         "Maximum number of times that a client retries a failed request.",
-        SIMPLEST_CLIENT_DEFAULT_SOURCE,
+        CLIENT_DEFAULTS_SOURCE,
     ),
     duration_setting(
         "retry_backoff",
@@ -113,13 +113,13 @@ static OPTIONAL_RETRY_BUDGET: OptionalSetting = OptionalSetting::unset_by_defaul
 );
 
 /// The settings of a client group's `wave`: a periodic variation of its request rate.
-pub(crate) static REQUEST_RATE_WAVE_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(crate) static PERIODIC_RATE_VARIATION_TABLE: TableDefinition = TableDefinition::new(&define_table(
     "wave",
     "A periodic variation of the request rate, such as a daily traffic cycle.",
-    &REQUEST_RATE_WAVE_SETTINGS,
-    &[SIMPLEST_CLIENT_DEFAULT_SOURCE],
+    &PERIODIC_RATE_VARIATION_SETTINGS,
+    &[CLIENT_DEFAULTS_SOURCE],
 ));
-static REQUEST_RATE_WAVE_SETTINGS: [Setting; 2] = [
+static PERIODIC_RATE_VARIATION_SETTINGS: [Setting; 2] = [
     interval_setting(
         "period",
         "\"24h\"",
@@ -131,6 +131,6 @@ static REQUEST_RATE_WAVE_SETTINGS: [Setting; 2] = [
         SettingKind::Ratio,
         "0.5",
         "How far the request rate rises above and falls below the base rate, as a fraction of the base rate.",
-        SIMPLEST_CLIENT_DEFAULT_SOURCE,
+        CLIENT_DEFAULTS_SOURCE,
     ),
 ];

@@ -74,7 +74,7 @@ pub(crate) fn read_webhooks(
         let evictions = reader.optional("evictions");
         let Some(webhook) = read_webhook(ctx, reader, apps, &webhooks) else { continue };
         let id = WebhookId::from_index(webhooks.len());
-        eviction_hooks.extend(super::operators::read_eviction_hook(ctx, &evictions, id, &webhook, apps));
+        eviction_hooks.extend(super::operators::read_webhook_evictions_table(ctx, &evictions, id, &webhook, apps));
         webhooks.push(webhook);
     }
     (IdVec::from_iter(webhooks), eviction_hooks)

@@ -4,24 +4,27 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
 
-use super::parsed::{ParsedApp, TimeAtRiskLimit};
+use super::parsed::{ParsedApp, RequestLossRiskTimeLimit};
 use crate::base::{Id, Span};
 use crate::config::{Diagnostic, Diagnostics, Reader, code};
 use crate::scenario::Scenario;
 use crate::scenario::context::ReadContext;
 use crate::world::ids::AppId;
 
-const TIME_AT_RISK_LIMIT_KEY: &str = "max_exposed";
+const MAX_EXPOSED_TOML_KEY: &str = "max_exposed";
 
-pub(crate) fn read_time_at_risk_limit(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>) -> Option<TimeAtRiskLimit> {
-    let item = reader.optional(TIME_AT_RISK_LIMIT_KEY);
-    ctx.resolved_toml.write_key_if_set(TIME_AT_RISK_LIMIT_KEY, &item);
-    Some(TimeAtRiskLimit { max_duration: item.span()?, place: item.place() })
+pub(crate) fn read_request_loss_risk_time_limit(
+    ctx: &mut ReadContext<'_>,
+    reader: &mut Reader<'_>,
+) -> Option<RequestLossRiskTimeLimit> {
+    let item = reader.optional(MAX_EXPOSED_TOML_KEY);
+    ctx.resolved_toml.write_key_if_set(MAX_EXPOSED_TOML_KEY, &item);
+    Some(RequestLossRiskTimeLimit { max_duration: item.span()?, place: item.place() })
 }
 
 /// Collects each workload's `max_exposed`. A value below `objective_limit` is an error, because it would have no
 /// effect: a workload that exceeds its own limit is then checked against `[objective]`.
-pub(crate) fn collect_time_at_risk_limits(
+pub(crate) fn workload_max_exposed_limits(
     apps: &[ParsedApp<'_>],
     objective_limit: Option<Span>,
     problems: &Diagnostics,
@@ -31,11 +34,11 @@ pub(crate) fn collect_time_at_risk_limits(
         let Some(limit) = app.time_at_risk_limit else { continue };
         if objective_limit.is_none_or(|objective_limit| objective_limit > limit.max_duration) {
             let message = format!(
-                "`{}.{TIME_AT_RISK_LIMIT_KEY}` has no effect, because `objective.{TIME_AT_RISK_LIMIT_KEY}` allows more",
+                "`{}.{MAX_EXPOSED_TOML_KEY}` has no effect, because `objective.{MAX_EXPOSED_TOML_KEY}` allows more",
                 app.table_header
             );
             let help = format!(
-                "set `objective.{TIME_AT_RISK_LIMIT_KEY}` to at most {}, and give other workloads their own",
+                "set `objective.{MAX_EXPOSED_TOML_KEY}` to at most {}, and give other workloads their own",
                 limit.max_duration
             );
             problems.report(Diagnostic::error(code::VALUE, message, limit.place).help(help));
@@ -45,7 +48,7 @@ pub(crate) fn collect_time_at_risk_limits(
     limits
 }
 
-pub(crate) fn time_at_risk_json_schema() -> Json {
+pub(crate) fn request_loss_risk_time_limit_schema() -> Json {
     json!({
         "type": "string",
         "description": "How long this workload may be at risk of dropping requests, such as \"60s\". Within that \
@@ -54,7 +57,7 @@ pub(crate) fn time_at_risk_json_schema() -> Json {
 }
 
 impl Scenario {
-    pub(crate) const fn time_at_risk_limits(&self) -> &BTreeMap<AppId, Span> {
+    pub(crate) const fn request_loss_risk_time_limits(&self) -> &BTreeMap<AppId, Span> {
         &self.time_at_risk_limits
     }
 }

@@ -89,7 +89,7 @@ impl Caveats {
 
     /// Why unsimulated input or assumed values keep the upgrade from passing, in a few words. `None` if they do not.
     pub fn objection(&self) -> Option<String> {
-        match (self.open_gaps().count(), self.strict_assumption_warnings().count()) {
+        match (self.open_gaps().count(), self.assumption_warnings_in_strict_mode().count()) {
             (0, 0) => None,
             (0, 1) => Some("no violation found, but 1 assumption could hide one (--strict)".to_owned()),
             (0, count) => Some(format!("no violation found, but {count} assumptions could hide one (--strict)")),
@@ -109,10 +109,10 @@ impl Caveats {
     /// [`GAP`] for input that could not be simulated, and [`ASSUMPTION`] for an assumed value under `--strict`.
     pub(crate) fn caveats_preventing_a_pass(&self) -> impl Iterator<Item = (&'static str, String)> {
         let gaps = self.open_gaps().map(|gap| (GAP, gap.warning_text()));
-        gaps.chain(self.strict_assumption_warnings().map(|warning| (ASSUMPTION, warning)))
+        gaps.chain(self.assumption_warnings_in_strict_mode().map(|warning| (ASSUMPTION, warning)))
     }
 
-    fn strict_assumption_warnings(&self) -> impl Iterator<Item = String> {
+    fn assumption_warnings_in_strict_mode(&self) -> impl Iterator<Item = String> {
         self.assumptions.iter().filter(|_| self.strict).filter_map(Assumption::warning)
     }
 }

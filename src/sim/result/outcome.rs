@@ -233,14 +233,14 @@ pub struct Upgrade {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub commands: Vec<CommandResult>,
     #[serde(skip)]
-    pub(crate) pdb_block: Option<PdbBlock>,
+    pub(crate) pdb_block: Option<HowPdbsBlockedUpgrade>,
     #[serde(skip)]
     pub(crate) runbook_stop: Option<RunbookFailureCause>,
 }
 
 /// How PodDisruptionBudgets kept an upgrade from completing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum PdbBlock {
+pub(crate) enum HowPdbsBlockedUpgrade {
     /// A PodDisruptionBudget allows no disruption.
     Exhausted,
     /// More than one PodDisruptionBudget selects a pod, so the Eviction API always rejects it.

@@ -32,7 +32,7 @@ pub(crate) struct ObservedWorkloadProblems {
     /// Why one of the workload's pods cannot be created or scheduled at the end of the run.
     pub(crate) pending_reason: Option<String>,
     /// The workload's state when the upgrade stopped early. Empty if the upgrade completed.
-    pub(crate) at_stop: WorkloadStateAtStop,
+    pub(crate) at_stop: WorkloadStateAtRunEnd,
     pub(crate) delayed_queries: DelayedDnsQueryTime,
 }
 
@@ -45,7 +45,7 @@ pub(crate) struct DelayedDnsQueryTime {
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct WorkloadStateAtStop {
+pub(crate) struct WorkloadStateAtRunEnd {
     /// One of the workload's pods runs on a node that the upgrade has yet to drain.
     pub(crate) awaits_drain: bool,
     pub(crate) is_held_by_pdb: bool,
@@ -69,9 +69,10 @@ impl ObservedWorkloadProblems {
 
     /// Whether the scenario accepts the workload's failed requests: through `--accept`, or because they stay within the
     /// workload's own limit on time at risk.
-    pub(crate) fn accepts_request_failure(&self, scenario: &Scenario, app: AppId, severity: Severity) -> bool {
+    pub(crate) fn scenario_accepts_failed_requests(&self, scenario: &Scenario, app: AppId, severity: Severity) -> bool {
         let is_within = |limit: &Span| self.ready_pods_if_unavailable.is_none() && self.time_at_risk <= *limit;
-        scenario.accepts_finding(app, severity) || scenario.time_at_risk_limits().get(&app).is_some_and(is_within)
+        scenario.accepts_finding(app, severity)
+            || scenario.request_loss_risk_time_limits().get(&app).is_some_and(is_within)
     }
 }
 
@@ -86,7 +87,7 @@ pub(crate) struct ClientDisruption {
 }
 
 impl ClientDisruption {
-    pub(crate) fn keep_longer_times(&mut self, other: ClientDisruption) {
+    pub(crate) fn keep_max_time_at_risk_and_outage(&mut self, other: ClientDisruption) {
         self.time_at_risk = self.time_at_risk.max(other.time_at_risk);
         self.longest_outage = self.longest_outage.max(other.longest_outage);
     }

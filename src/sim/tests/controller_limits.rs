@@ -30,7 +30,7 @@ fn run_with_controller_limits(controllers_toml: &str) -> Outcome {
 }
 
 #[test]
-fn the_scenario_defaults_equal_the_model_defaults() {
+fn a_scenario_without_controller_limits_gets_the_default_controller_limits() {
     assert_eq!(scenario_with_controller_limits("").layout.controller_limits, ControllerLimits::default());
 }
 

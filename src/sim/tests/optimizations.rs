@@ -61,7 +61,7 @@ name = "kubeadm"
 "#;
 
 /// The trace hash and event count of a run whose cluster model is modified by `change` before it starts.
-fn digest_and_event_count(scenario_name: &str, seed: u64, change: fn(&mut World)) -> (String, u64) {
+fn trace_hash_and_event_count(scenario_name: &str, seed: u64, change: fn(&mut World)) -> (String, u64) {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("scenarios/{scenario_name}.toml"));
     let scenario = scenario::load(&path, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
     let outcome = run_with_modified_world(&scenario, seed, change);
@@ -82,7 +82,7 @@ proptest! {
         name in prop::sample::select(&KUBE_PROXY_SCENARIOS[..]), seed in 1_u64..1_000
     ) {
         let ((lazy, few), (eager, many)) = (
-            digest_and_event_count(name, seed, |_| {}), digest_and_event_count(name, seed, World::delivers_eagerly)
+            trace_hash_and_event_count(name, seed, |_| {}), trace_hash_and_event_count(name, seed, World::delivers_eagerly)
         );
         prop_assert_eq!(lazy, eager, "{} {}", name, seed);
         prop_assert!(few <= many);
@@ -93,8 +93,8 @@ proptest! {
         name in prop::sample::select(&CONTAINER_PROBE_SCENARIOS[..]), seed in 1_u64..1_000
     ) {
         prop_assert_eq!(
-            digest_and_event_count(name, seed, |_| {}),
-            digest_and_event_count(name, seed, World::wakes_workers),
+            trace_hash_and_event_count(name, seed, |_| {}),
+            trace_hash_and_event_count(name, seed, World::wakes_workers),
             "{} {}",
             name,
             seed
@@ -120,7 +120,7 @@ fn aggregating_endpoints_of_a_large_workload_does_not_change_the_run() {
 
 #[test]
 fn lazy_watch_delivery_saves_over_a_tenth_of_the_events() {
-    let (_, few) = digest_and_event_count("perf/roll-500", 1, |_| {});
-    let (_, many) = digest_and_event_count("perf/roll-500", 1, World::delivers_eagerly);
+    let (_, few) = trace_hash_and_event_count("perf/roll-500", 1, |_| {});
+    let (_, many) = trace_hash_and_event_count("perf/roll-500", 1, World::delivers_eagerly);
     assert!(few * 10 < many * 9, "{few} events instead of {many}");
 }

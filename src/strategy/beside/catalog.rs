@@ -6,12 +6,12 @@ use crate::config::nearest;
 
 /// All background controllers, such as autoscalers, in the order in which the manual lists them.
 pub static CATALOG: &[&BackgroundActorEntry] = &[
-    &cluster_autoscaler::CLUSTER_AUTOSCALER,
-    &descheduler::DESCHEDULER,
+    &cluster_autoscaler::CLUSTER_AUTOSCALER_ACTOR,
+    &descheduler::DESCHEDULER_ACTOR,
     &node_repair::GKE_AUTO_REPAIR_ACTOR,
     &node_repair::AKS_AUTO_REPAIR_ACTOR,
     &node_repair::EKS_AUTO_REPAIR_ACTOR,
-    &machine_health_check::MACHINE_HEALTH_CHECK,
+    &machine_health_check::MACHINE_HEALTH_CHECK_ACTOR,
     &out_of_service::OUT_OF_SERVICE_ACTOR,
     &spot::EC2_SPOT_ACTOR,
     &spot::GCE_SPOT_ACTOR,

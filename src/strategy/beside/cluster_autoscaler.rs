@@ -18,7 +18,7 @@ use crate::world::purpose::Purpose;
 use crate::world::spec::{AppSpec, PodController};
 use crate::world::store::NodeReady;
 
-pub(super) static CLUSTER_AUTOSCALER: BackgroundActorEntry = BackgroundActorEntry {
+pub(super) static CLUSTER_AUTOSCALER_ACTOR: BackgroundActorEntry = BackgroundActorEntry {
     entry: &CLUSTER_AUTOSCALER_CATALOG_ENTRY,
     build: |values| Box::new(ClusterAutoscaler::new(values)),
 };
@@ -121,7 +121,7 @@ impl ClusterAutoscaler {
     }
 
     /// Counts a node pool's instances, including those requested but not launched yet.
-    fn pool_size_with_requested(&self, pool: PoolId, cluster_view: &ReportedState<'_>) -> u32 {
+    fn pool_size_including_pending_launches(&self, pool: PoolId, cluster_view: &ReportedState<'_>) -> u32 {
         let own = |machine: &Instance| machine.running && !machine.detached && machine.pool == Some(pool);
         let launched = cluster_view.instances().filter(|(_, machine)| own(machine)).count();
         let requests = self.requested_nodes.iter().filter(|request| request.pool == pool);
@@ -130,7 +130,7 @@ impl ClusterAutoscaler {
     }
 
     /// Stops tracking requested instances that are Ready, and abandons those that did not register in time.
-    fn prune_ready_or_overdue_nodes(&mut self, turn: &mut ActorTurn<'_, '_>) {
+    fn check_pending_scale_ups(&mut self, turn: &mut ActorTurn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
         for request in std::mem::take(&mut self.requested_nodes) {
             let machine = request.launched_instance(seen);
@@ -185,7 +185,7 @@ impl ClusterAutoscaler {
             }
         }
         for request in self.requested_nodes.iter().filter(|request| request.launched_instance(cluster_view).is_none()) {
-            let zone = zone_of_pool_slot(request.pool, request.slot, cluster_view);
+            let zone = zone_of_numbered_pool_instance(request.pool, request.slot, cluster_view);
             snapshot.add_upcoming_node(request.pool, zone, cluster_view);
         }
         snapshot
@@ -215,7 +215,7 @@ impl ClusterAutoscaler {
         let mut candidates: Vec<(PoolId, Vec<u32>, u64)> = Vec::new();
         for (pool, asked) in seen.spec.pools.entries() {
             let Some((_, most)) = asked.size.filter(|_| !self.is_backed_off(pool, now)) else { continue };
-            let mut free = most.saturating_sub(self.pool_size_with_requested(pool, seen));
+            let mut free = most.saturating_sub(self.pool_size_including_pending_launches(pool, seen));
             let (mut tried, mut slots, mut placed) = (snapshot.clone(), Vec::new(), Vec::new());
             for app in pending {
                 if tried.try_place_pod(*app, seen) {
@@ -227,7 +227,7 @@ impl ClusterAutoscaler {
                 }
                 let slot = self.first_free_pool_slot(pool, &slots, seen);
                 let mut grown = tried.clone();
-                grown.add_upcoming_node(pool, zone_of_pool_slot(pool, slot, seen), seen);
+                grown.add_upcoming_node(pool, zone_of_numbered_pool_instance(pool, slot, seen), seen);
                 if grown.try_place_pod(*app, seen) {
                     (tried, free) = (grown, free - 1);
                     slots.push(slot);
@@ -279,8 +279,12 @@ impl ClusterAutoscaler {
     fn update_unneeded_nodes(&mut self, snapshot: &SchedulingSnapshot, turn: &ActorTurn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
         let mut snapshot = snapshot.clone();
-        let mut left =
-            seen.spec.pools.ids().map(|pool| (pool, self.pool_size_with_requested(pool, seen))).collect_vec();
+        let mut left = seen
+            .spec
+            .pools
+            .ids()
+            .map(|pool| (pool, self.pool_size_including_pending_launches(pool, seen)))
+            .collect_vec();
         let mut unneeded = Vec::new();
         for (node, machine) in seen.instances() {
             let Some(pool) = machine.pool.filter(|_| machine.running && !machine.detached) else { continue };
@@ -433,7 +437,7 @@ impl ClusterAutoscaler {
     }
 
     fn scan(&mut self, turn: &mut ActorTurn<'_, '_>) {
-        self.prune_ready_or_overdue_nodes(turn);
+        self.check_pending_scale_ups(turn);
         if Self::is_cluster_unhealthy(turn.seen) {
             return;
         }
@@ -499,8 +503,8 @@ fn least_waste_score(pool: PoolId, new_node_count: usize, pods: &[AppId], cluste
     share(asked.cpu, |app| app.cpu) + share(asked.memory, |app| app.memory)
 }
 
-fn zone_of_pool_slot(pool: PoolId, slot: u32, cluster_view: &ReportedState<'_>) -> ZoneId {
-    cluster_view.store().layout().zone_at_position(cluster_view.spec, Some(pool), slot)
+fn zone_of_numbered_pool_instance(pool: PoolId, slot: u32, cluster_view: &ReportedState<'_>) -> ZoneId {
+    cluster_view.store().layout().zone_for_node_group_index(cluster_view.spec, Some(pool), slot)
 }
 
 impl Actor for ClusterAutoscaler {

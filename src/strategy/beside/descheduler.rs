@@ -13,7 +13,7 @@ use crate::world::messages::reported::{ReportedState, WatchedState};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{PodController, Spread};
 
-pub(super) static DESCHEDULER: BackgroundActorEntry =
+pub(super) static DESCHEDULER_ACTOR: BackgroundActorEntry =
     BackgroundActorEntry { entry: &DESCHEDULER_CATALOG_ENTRY, build: |values| Box::new(Descheduler::new(values)) };
 
 static DESCHEDULER_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
@@ -136,7 +136,7 @@ impl Descheduler {
         let snapshot = SchedulingSnapshot::capture(cluster_view);
         let shares = |node: NodeId| {
             let room = snapshot.nodes.iter().find(|room| room.node == Some(node));
-            room.map_or([0; 3], |room| room.requested_resource_percents())
+            room.map_or([0; 3], |room| room.cpu_memory_and_pods_percent())
         };
         let pools = |node: &NodeId| cluster_view.instance(*node).pool.is_some();
         let open =

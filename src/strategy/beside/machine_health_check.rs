@@ -6,7 +6,7 @@ use crate::base::Span;
 use crate::config::constructors::setting;
 use crate::config::{CatalogEntry, Setting, SettingKind};
 
-pub(super) static MACHINE_HEALTH_CHECK: BackgroundActorEntry = BackgroundActorEntry {
+pub(super) static MACHINE_HEALTH_CHECK_ACTOR: BackgroundActorEntry = BackgroundActorEntry {
     entry: &MACHINE_HEALTH_CHECK_CATALOG_ENTRY,
     build: |values| Box::new(NodeRepairController::capi_machine_health_check(values)),
 };
@@ -24,12 +24,12 @@ static MACHINE_HEALTH_CHECK_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
 };
 
 const CLUSTER_API_BOOK_SOURCE: &str = "The Cluster API Book, Configure a MachineHealthCheck";
-const DURATION_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+const DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 
 static MACHINE_HEALTH_CHECK_SETTINGS: [Setting; 5] = [
     setting(
         "unhealthy_after",
-        DURATION_KIND,
+        DURATION_SETTING_KIND,
         "\"300s\"",
         "How long a node's Ready condition must be False or Unknown before remediation (timeout in \
          unhealthyConditions).",
@@ -37,7 +37,7 @@ static MACHINE_HEALTH_CHECK_SETTINGS: [Setting; 5] = [
     ),
     setting(
         "node_startup_timeout",
-        DURATION_KIND,
+        DURATION_SETTING_KIND,
         "\"10m\"",
         "How long a new Machine may take to join the cluster before it is replaced (nodeStartupTimeout).",
         CLUSTER_API_BOOK_SOURCE,
@@ -51,7 +51,7 @@ static MACHINE_HEALTH_CHECK_SETTINGS: [Setting; 5] = [
     ),
     setting(
         "node_drain_timeout",
-        DURATION_KIND,
+        DURATION_SETTING_KIND,
         "\"0s\"",
         "Time limit for draining an unhealthy node (nodeDrainTimeout); 0s means no limit.",
         CLUSTER_API_BOOK_SOURCE,

@@ -70,7 +70,7 @@ static EKS_AUTO_REPAIR_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
 const GKE_AUTO_REPAIR_DOC_SOURCE: &str = "GKE, Auto-repair nodes";
 const AKS_AUTO_REPAIR_DOC_SOURCE: &str = "AKS, Automatically repair Azure Kubernetes Service (AKS) nodes";
 const EKS_AUTO_REPAIR_DOC_SOURCE: &str = "EKS user guide, Detect node health issues and enable automatic node repair";
-const DURATION_KIND: SettingKind = SettingKind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) };
+const DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) };
 const UNHEALTHY_AFTER_SETTING_HELP: &str =
     "How long a node must be NotReady or stop reporting its status before it is repaired.";
 const DRAIN_TIME_LIMIT_SETTING_HELP: &str =
@@ -89,7 +89,7 @@ const SMALL_NODE_GROUP_MAX_NODES: usize = 5;
 
 const REPAIR_ACTION_DELAY_SETTING: Setting = setting(
     "between",
-    DURATION_KIND,
+    DURATION_SETTING_KIND,
     "\"15m\"",
     REPAIR_ACTION_DELAY_SETTING_HELP,
     "rollproof's estimate of the wait between node repair actions: the time to launch and boot an instance",
@@ -107,8 +107,14 @@ const fn repair_concurrency_setting(default: &'static str, source: &'static str)
 }
 
 static GKE_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
-    setting("unhealthy_after", DURATION_KIND, "\"10m\"", UNHEALTHY_AFTER_SETTING_HELP, GKE_AUTO_REPAIR_DOC_SOURCE),
-    setting("drain_limit", DURATION_KIND, "\"1h\"", DRAIN_TIME_LIMIT_SETTING_HELP, GKE_AUTO_REPAIR_DOC_SOURCE),
+    setting(
+        "unhealthy_after",
+        DURATION_SETTING_KIND,
+        "\"10m\"",
+        UNHEALTHY_AFTER_SETTING_HELP,
+        GKE_AUTO_REPAIR_DOC_SOURCE,
+    ),
+    setting("drain_limit", DURATION_SETTING_KIND, "\"1h\"", DRAIN_TIME_LIMIT_SETTING_HELP, GKE_AUTO_REPAIR_DOC_SOURCE),
     REPAIR_ACTION_DELAY_SETTING,
     setting(
         "max_unhealthy",
@@ -124,10 +130,16 @@ static GKE_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
     ),
 ];
 static AKS_AUTO_REPAIR_SETTINGS: [Setting; 4] = [
-    setting("unhealthy_after", DURATION_KIND, "\"10m\"", UNHEALTHY_AFTER_SETTING_HELP, AKS_AUTO_REPAIR_DOC_SOURCE),
+    setting(
+        "unhealthy_after",
+        DURATION_SETTING_KIND,
+        "\"10m\"",
+        UNHEALTHY_AFTER_SETTING_HELP,
+        AKS_AUTO_REPAIR_DOC_SOURCE,
+    ),
     setting(
         "between",
-        DURATION_KIND,
+        DURATION_SETTING_KIND,
         "\"10m\"",
         REPAIR_ACTION_DELAY_SETTING_HELP,
         "rollproof's estimate of the wait between node repair actions: as long as a node must be NotReady before the \
@@ -143,10 +155,16 @@ static AKS_AUTO_REPAIR_SETTINGS: [Setting; 4] = [
     repair_concurrency_setting("100", "AKS documents no limit on the number of concurrent node repairs"),
 ];
 static EKS_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
-    setting("unhealthy_after", DURATION_KIND, "\"30m\"", UNHEALTHY_AFTER_SETTING_HELP, EKS_AUTO_REPAIR_DOC_SOURCE),
+    setting(
+        "unhealthy_after",
+        DURATION_SETTING_KIND,
+        "\"30m\"",
+        UNHEALTHY_AFTER_SETTING_HELP,
+        EKS_AUTO_REPAIR_DOC_SOURCE,
+    ),
     setting(
         "drain_limit",
-        DURATION_KIND,
+        DURATION_SETTING_KIND,
         "\"15m\"",
         DRAIN_TIME_LIMIT_SETTING_HELP,
         "EKS user guide, managed node groups drain for 15 minutes",

@@ -30,13 +30,13 @@ static OUT_OF_SERVICE_TAINT_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
 };
 
 const NON_GRACEFUL_SHUTDOWN_DOC_SOURCE: &str = "Kubernetes documentation, Non-graceful node shutdown handling";
-const DURATION_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+const DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 /// Polling interval for node health. Estimate.
 const NODE_HEALTH_POLL_INTERVAL: Span = Span::secs(10);
 
 static OUT_OF_SERVICE_TAINT_SETTINGS: [Setting; 1] = [setting(
     "unhealthy_after",
-    DURATION_KIND,
+    DURATION_SETTING_KIND,
     "\"300s\"",
     "How long a node must be NotReady before it gets the out-of-service taint.",
     "Node Healthcheck Operator, unhealthyConditions: 300 s in its examples",

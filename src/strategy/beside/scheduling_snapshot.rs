@@ -4,7 +4,7 @@
 use crate::base::Collect;
 use crate::world::ids::{AppId, NodeId, PodId, PoolId, ZoneId};
 use crate::world::messages::reported::ReportedState;
-use crate::world::spec::{ClusterView, NodeCapacity, NodeLocation, PodCount, SchedulingRuleFilter, Spec};
+use crate::world::spec::{ClusterView, NodeCapacity, NodeLocation, SchedulingRuleFilter, Spec, WorkloadPodsOnNode};
 use crate::world::store::NodeReady;
 
 /// The free capacity and the pods of one existing or upcoming node.
@@ -88,7 +88,7 @@ impl NodeFreeCapacity {
     }
 
     /// Returns the node's requested CPU, memory and pod count as percentages of its capacity.
-    pub(super) fn requested_resource_percents(&self) -> [u32; 3] {
+    pub(super) fn cpu_memory_and_pods_percent(&self) -> [u32; 3] {
         let NodeCapacity { cpu, memory, pods } = self.capacity;
         [
             scaled_used_fraction(self.free_millicores, cpu, 100),
@@ -112,9 +112,9 @@ impl ClusterView for &SchedulingSnapshot {
     fn node_location(&self, host: usize) -> NodeLocation {
         self.nodes[host].node_pool_and_zone()
     }
-    fn pod_count(&self, app: AppId, host: usize) -> PodCount {
+    fn pod_count(&self, app: AppId, host: usize) -> WorkloadPodsOnNode {
         let live = self.nodes[host].pod_count(app);
-        PodCount { total: live, non_terminating: live }
+        WorkloadPodsOnNode { total: live, non_terminating: live }
     }
 }
 

@@ -69,14 +69,14 @@ const fn spot_interruption_settings(
     notice_source: &'static str,
     handled_default: &'static str,
 ) -> [Setting; 4] {
-    const DURATION_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+    const DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
     const INTERVAL_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::mins(1), max: Span::mins(24 * 60) };
     const SPOT_INTERRUPTION_TIMING_SOURCE: &str = "rollproof's choice: spot interruptions are timed to occur during an \
                         upgrade, because real ones are unpredictable";
     [
         setting(
             "first",
-            DURATION_KIND,
+            DURATION_SETTING_KIND,
             "\"5m\"",
             "Time from the start of the run to the first spot interruption notice.",
             SPOT_INTERRUPTION_TIMING_SOURCE,
@@ -90,7 +90,7 @@ const fn spot_interruption_settings(
         ),
         setting(
             "notice",
-            DURATION_KIND,
+            DURATION_SETTING_KIND,
             notice_default,
             "Time from the interruption notice until the instance is terminated.",
             notice_source,

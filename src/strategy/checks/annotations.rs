@@ -15,7 +15,7 @@ const AUTOPILOT_EXTENDED_POD_RUN_TIME: Span = Span::mins(7 * 24 * 60);
 
 /// Which `do-not-disrupt` or `safe-to-evict` annotations an upgrade tool honors, and when.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum HonoredAnnotations {
+pub(crate) enum HonoredDisruptionAnnotations {
     Nothing,
     /// Karpenter drift without terminationGracePeriod skips a node if it or one of its pods is `do-not-disrupt`.
     KarpenterDrift,
@@ -42,13 +42,13 @@ enum DisruptionProtectedObject {
     ExtendedDurationPod(PodId),
 }
 
-impl HonoredAnnotations {
+impl HonoredDisruptionAnnotations {
     pub(crate) const fn is_karpenter(self) -> bool {
         matches!(
             self,
-            HonoredAnnotations::KarpenterDrift
-                | HonoredAnnotations::KarpenterDriftWithGrace
-                | HonoredAnnotations::KarpenterExpiration
+            HonoredDisruptionAnnotations::KarpenterDrift
+                | HonoredDisruptionAnnotations::KarpenterDriftWithGrace
+                | HonoredDisruptionAnnotations::KarpenterExpiration
         )
     }
 
@@ -60,11 +60,13 @@ impl HonoredAnnotations {
     ) -> Option<DisruptionProtection> {
         let mut pods = cluster_view.pods_on(node).iter();
         match self {
-            HonoredAnnotations::Nothing | HonoredAnnotations::KarpenterExpiration => None,
-            HonoredAnnotations::KarpenterDrift => node_do_not_disrupt_protection(node, cluster_view)
+            HonoredDisruptionAnnotations::Nothing | HonoredDisruptionAnnotations::KarpenterExpiration => None,
+            HonoredDisruptionAnnotations::KarpenterDrift => node_do_not_disrupt_protection(node, cluster_view)
                 .or_else(|| pods.find_map(|pod| pod_do_not_disrupt_protection(*pod, cluster_view))),
-            HonoredAnnotations::KarpenterDriftWithGrace => node_do_not_disrupt_protection(node, cluster_view),
-            HonoredAnnotations::GkeAutopilot => pods.find_map(|pod| extended_duration_protection(*pod, cluster_view)),
+            HonoredDisruptionAnnotations::KarpenterDriftWithGrace => node_do_not_disrupt_protection(node, cluster_view),
+            HonoredDisruptionAnnotations::GkeAutopilot => {
+                pods.find_map(|pod| extended_duration_protection(*pod, cluster_view))
+            }
         }
     }
 
@@ -75,10 +77,10 @@ impl HonoredAnnotations {
         cluster_view: &ReportedState<'_>,
     ) -> Option<DisruptionProtection> {
         match self {
-            HonoredAnnotations::Nothing | HonoredAnnotations::GkeAutopilot => None,
-            HonoredAnnotations::KarpenterDrift
-            | HonoredAnnotations::KarpenterDriftWithGrace
-            | HonoredAnnotations::KarpenterExpiration => pod_do_not_disrupt_protection(pod, cluster_view),
+            HonoredDisruptionAnnotations::Nothing | HonoredDisruptionAnnotations::GkeAutopilot => None,
+            HonoredDisruptionAnnotations::KarpenterDrift
+            | HonoredDisruptionAnnotations::KarpenterDriftWithGrace
+            | HonoredDisruptionAnnotations::KarpenterExpiration => pod_do_not_disrupt_protection(pod, cluster_view),
         }
     }
 }

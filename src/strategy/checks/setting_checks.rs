@@ -65,7 +65,7 @@ pub(crate) fn check_upgrade_settings(values: &SettingValues, largest_pool_size: 
         // Cluster API forbids maxSurge 0 with maxUnavailable 0, but its own defaults can produce that pair, so only
         // warn about it. Source: cluster-api api/v1beta1/machinedeployment_types.go.
         "cluster-api" => {
-            vec![check_surge_or_unavailable_nonzero(values, "Cluster API").map(zero_unavailable_to_warning)]
+            vec![check_surge_or_unavailable_nonzero(values, "Cluster API").map(downgrade_zero_limits_error_to_warning)]
         }
         // Only warn if `max_surge` and `max_unavailable` are both 0. A saved scenario spells out the default
         // `max_unavailable` of 0, which kOps raises to 1 if there is no surge. Source: kops
@@ -75,10 +75,10 @@ pub(crate) fn check_upgrade_settings(values: &SettingValues, largest_pool_size: 
             vec![
                 check_surge_or_unavailable_nonzero(values, "kOps")
                     .filter(|_| is_explicit)
-                    .map(zero_unavailable_to_warning),
+                    .map(downgrade_zero_limits_error_to_warning),
             ]
         }
-        "karpenter-drift" => vec![check_scheduled_budget_duration(values)],
+        "karpenter-drift" => vec![check_karpenter_budget_has_duration(values)],
         "karpenter-expiration" => vec![check_node_count_is_nonzero(values, "of_one_age")],
         "canary-pool" => vec![check_node_count_is_nonzero(values, "canary")],
         _ => Vec::new(),
@@ -100,7 +100,7 @@ fn check_surge_or_unavailable_nonzero(values: &SettingValues, tool: &str) -> Opt
 }
 
 /// Downgrades the error that `max_surge` and `max_unavailable` are both 0 to a warning.
-fn zero_unavailable_to_warning(problem: ToolSettingProblem) -> ToolSettingProblem {
+fn downgrade_zero_limits_error_to_warning(problem: ToolSettingProblem) -> ToolSettingProblem {
     let message = format!("{}; `max_unavailable` is simulated as 1", problem.message);
     ToolSettingProblem { severity: Severity::Warning, message, ..problem }
 }
@@ -162,7 +162,7 @@ fn check_maintenance_window_length(values: &SettingValues, key: &'static str) ->
     (!lasts.is_zero() && lasts < MIN_MAINTENANCE_WINDOW).then(|| ToolSettingProblem::warning(key, message, help))
 }
 
-fn check_scheduled_budget_duration(values: &SettingValues) -> Option<ToolSettingProblem> {
+fn check_karpenter_budget_has_duration(values: &SettingValues) -> Option<ToolSettingProblem> {
     let by_time = (!values.span("schedule").is_zero()).then_some("schedule");
     let by_amount = (!is_zero(values.int_or_percent("scheduled_budget"))).then_some("scheduled_budget");
     let key = by_time.or(by_amount).filter(|_| values.span("duration").is_zero())?;

@@ -349,7 +349,7 @@ impl CanaryController {
         turn.remark(format!("the rollout of {} was aborted: {reason}", self.request.name));
         turn.orders.rollouts.push((self.request.app, RolloutStage::Aborted, 0));
         self.canary_replica_override = None;
-        if self.needs_gradual_traffic_abort() {
+        if self.abort_must_shift_traffic_gradually() {
             self.desired_weight = 0;
         } else {
             (self.desired_weight, self.applied_weight) = (0, 0);
@@ -362,7 +362,7 @@ impl CanaryController {
     }
 
     fn reconcile_aborted_rollout(&mut self, aborted_at: Time, turn: &mut ActorTurn<'_, '_>) -> ReconcileResult {
-        if self.needs_gradual_traffic_abort() {
+        if self.abort_must_shift_traffic_gradually() {
             return self.shift_traffic_back_to_stable(turn);
         }
         let replicas = self.deployment_replica_count(turn);
@@ -385,7 +385,7 @@ impl CanaryController {
     }
 
     /// Whether an abort must return traffic gradually, because `dynamicStableScale` shrinks the stable ReplicaSet.
-    fn needs_gradual_traffic_abort(&self) -> bool {
+    fn abort_must_shift_traffic_gradually(&self) -> bool {
         self.settings.has_traffic_router && self.settings.dynamic_stable_scale
     }
 

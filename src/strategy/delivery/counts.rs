@@ -130,7 +130,7 @@ mod tests {
         assert_eq!(split(1, 40, false), (0, 1));
     }
 
-    fn desired_and_available(spec: u32, available: u32) -> ReplicaSetCounts {
+    fn replica_set_counts(spec: u32, available: u32) -> ReplicaSetCounts {
         ReplicaSetCounts { spec, available }
     }
 
@@ -141,7 +141,7 @@ mod tests {
         replicas: u32,
         surge_and_unavailable: (u32, u32),
     ) -> ((u32, u32), u32, u32) {
-        let (mut canary, mut stable) = (desired_and_available(0, 0), desired_and_available(replicas, replicas));
+        let (mut canary, mut stable) = (replica_set_counts(0, 0), replica_set_counts(replicas, replicas));
         let (mut fewest, mut most) = (replicas, replicas);
         while let Some((is_canary, to)) =
             next_scaling_step((canary, stable), target_counts, replicas, surge_and_unavailable)
@@ -168,13 +168,13 @@ mod tests {
 
     #[test]
     fn pods_already_being_scaled_down_are_not_counted_again() {
-        let (canary, stable) = (desired_and_available(5, 2), desired_and_available(6, 8));
+        let (canary, stable) = (replica_set_counts(5, 2), replica_set_counts(6, 8));
         assert_eq!(next_scaling_step((canary, stable), (10, 0), 10, (1, 2)), None);
     }
 
     #[test]
     fn a_canary_that_never_becomes_available_respects_max_unavailable() {
-        let (canary, stable) = (desired_and_available(2, 0), desired_and_available(8, 8));
+        let (canary, stable) = (replica_set_counts(2, 0), replica_set_counts(8, 8));
         assert_eq!(next_scaling_step((canary, stable), (5, 5), 10, (0, 2)), None);
     }
 }

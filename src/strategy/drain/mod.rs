@@ -23,7 +23,7 @@ pub use settings::{
     PdbBypass, PdbBypass as Bypass, SkipWait,
 };
 
-use super::checks::annotations::HonoredAnnotations;
+use super::checks::annotations::HonoredDisruptionAnnotations;
 use super::turn::ActorTurn;
 use super::wait::{Poll, SubtaskWakeups, WaitReason, WakeupSet};
 use crate::base::Time;
@@ -152,7 +152,7 @@ impl DrainResult {
 pub struct Drain {
     node: NodeId,
     settings: Box<DrainSettings>,
-    honored_annotations: HonoredAnnotations,
+    honored_annotations: HonoredDisruptionAnnotations,
     stage: DrainState,
     cached_wakeups: Option<Box<CachedWakeupConditions>>,
 }
@@ -199,24 +199,24 @@ impl Drain {
         Drain {
             node,
             settings: Box::new(settings),
-            honored_annotations: HonoredAnnotations::Nothing,
+            honored_annotations: HonoredDisruptionAnnotations::Nothing,
             stage: DrainState::ListingPods,
             cached_wakeups: None,
         }
     }
 
     /// Makes the drain postpone the eviction of pods that one of these annotations protects.
-    pub(super) fn honoring_annotations(self, annotations: HonoredAnnotations) -> Drain {
+    pub(super) fn honoring_annotations(self, annotations: HonoredDisruptionAnnotations) -> Drain {
         Drain { honored_annotations: annotations, ..self }
     }
 
     /// Whether a PodDisruptionBudget is still blocking one of the drain's evictions.
     pub fn is_refused(&self) -> bool {
-        self.refused_pods().next().is_some()
+        self.pods_blocked_by_pdb().next().is_some()
     }
 
     /// The pods whose eviction a PodDisruptionBudget is blocking.
-    pub(super) fn refused_pods(&self) -> impl Iterator<Item = PodId> {
+    pub(super) fn pods_blocked_by_pdb(&self) -> impl Iterator<Item = PodId> {
         let tasks = if let DrainState::RemovingPods { tasks, .. } = &self.stage { &tasks[..] } else { &[] };
         tasks.iter().filter(|task| matches!(task.state, EvictionState::BlockedByPdb { .. })).map(|task| task.pod)
     }
@@ -345,7 +345,7 @@ impl Drain {
                 | EvictionState::Finished(_) => {}
             }
         }
-        let part = wakeups.into_subtask_wakeups();
+        let part = wakeups.into_shared_wakeups();
         let depends_on_time = self.settings.skip_wait.is_some() || self.settings.attempts.is_some();
         let until = if depends_on_time { Time::ZERO } else { part.alarm().unwrap_or(Time::NEVER) };
         Some(CachedWakeupConditions {

@@ -159,7 +159,10 @@ impl InstanceRef {
                     let machine = seen.instance(*node);
                     machine.running && place.is_slot_occupied_by(machine)
                 };
-                seen.instance_index.instances_in_slot(place.slot).take_while(|node| node.index() >= from).find(takes)
+                seen.instance_index
+                    .instances_with_node_group_index(place.slot)
+                    .take_while(|node| node.index() >= from)
+                    .find(takes)
             }
         }
     }
@@ -201,7 +204,7 @@ pub(super) fn instances_awaiting_replacement<'a>(
     let later = move |node: NodeId, slot: u32| {
         cluster_view
             .instance_index
-            .instances_in_slot(slot)
+            .instances_with_node_group_index(slot)
             .any(|other| other > node && cluster_view.instance(other).pool == pool)
     };
     let gone = cluster_view

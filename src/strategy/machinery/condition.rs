@@ -84,7 +84,7 @@ impl Condition {
     }
 
     /// Returns the kind of cluster change that can alter this condition's result.
-    pub(super) const fn relevant_change_kind(self) -> WatchedState {
+    pub(super) const fn cluster_state_to_watch(self) -> WatchedState {
         match self {
             Condition::NodeReady
             | Condition::ExtrasReady

@@ -2,7 +2,7 @@
 
 use super::plan::{Drain, OnDeadline};
 use crate::base::Span;
-use crate::strategy::checks::annotations::HonoredAnnotations;
+use crate::strategy::checks::annotations::HonoredDisruptionAnnotations;
 use crate::strategy::drain::{self, DrainError, DrainResult, DrainSettings};
 use crate::strategy::turn::ActorTurn;
 use crate::world::ids::NodeId;
@@ -12,14 +12,14 @@ use crate::world::store::ApiError;
 /// Drain options that only built-in strategies use, and that the public `Plan` therefore lacks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ExtraDrainOptions {
-    pub(super) honored_annotations: HonoredAnnotations,
+    pub(super) honored_annotations: HonoredDisruptionAnnotations,
     /// Whether one timeout covers the drains of all the group's nodes, rather than each.
     pub(super) has_group_wide_timeout: bool,
 }
 
 impl ExtraDrainOptions {
     pub(super) const DEFAULT: ExtraDrainOptions =
-        ExtraDrainOptions { honored_annotations: HonoredAnnotations::Nothing, has_group_wide_timeout: false };
+        ExtraDrainOptions { honored_annotations: HonoredDisruptionAnnotations::Nothing, has_group_wide_timeout: false };
 }
 
 #[derive(Clone, Debug)]
@@ -41,7 +41,11 @@ pub(super) struct DrainFailure {
 
 impl DrainInProgress {
     /// Starts to drain a node, without cordoning it.
-    pub(super) fn begin(node: NodeId, drain_config: Drain, annotations: HonoredAnnotations) -> DrainInProgress {
+    pub(super) fn begin(
+        node: NodeId,
+        drain_config: Drain,
+        annotations: HonoredDisruptionAnnotations,
+    ) -> DrainInProgress {
         DrainInProgress {
             drain: drain::Drain::of_cordoned(node, drain_config.how).honoring_annotations(annotations),
             is_force_deleting: false,

@@ -157,7 +157,7 @@ impl GroupUpgrade {
     }
 
     /// Sets when the whole upgrade began, for a node time limit that includes the wait for earlier stages.
-    pub(super) fn with_upgrade_wait_start_time(self, since: Time) -> GroupUpgrade {
+    pub(super) fn with_cluster_upgrade_start_time(self, since: Time) -> GroupUpgrade {
         GroupUpgrade { waiting_since: since, ..self }
     }
 
@@ -203,7 +203,7 @@ impl GroupUpgrade {
         for upgrade in running.iter_mut() {
             let (had_surge_node, had_guard) = (upgrade.has_surge_node(), upgrade.passed_etcd_quorum_check());
             let was_running = upgrade.result().is_none();
-            upgrade.advance_all_steps(&steps, &mut context, turn);
+            upgrade.run_steps_until_blocked(&steps, &mut context, turn);
             context.surge_replacement_count += usize::from(!had_surge_node && upgrade.has_surge_node());
             context.is_quorum_guard_held |= !had_guard && upgrade.passed_etcd_quorum_check();
             released_quorum_guard |= upgrade.passed_etcd_quorum_check() && was_running && upgrade.result().is_some();
@@ -251,7 +251,7 @@ impl GroupUpgrade {
     }
 
     fn next_state(&mut self, stage: &Stage, window_open: bool, turn: &mut ActorTurn<'_, '_>) -> Option<GroupState> {
-        if self.operator_cancel_time(stage).is_some_and(|at| turn.now() >= at) {
+        if self.scheduled_manual_rollback_time(stage).is_some_and(|at| turn.now() >= at) {
             return Some(self.cancel_and_roll_back("the operator canceled the upgrade", turn));
         }
         match &mut self.state {
@@ -294,7 +294,7 @@ impl GroupUpgrade {
     }
 
     /// Returns when the operator will cancel this group's upgrade, if that is configured and still possible.
-    fn operator_cancel_time(&self, stage: &Stage) -> Option<Time> {
+    fn scheduled_manual_rollback_time(&self, stage: &Stage) -> Option<Time> {
         let after = stage.rollback.after.filter(|_| !self.old_nodes_deleted)?;
         self.start_time.filter(|_| self.state.is_upgrading()).map(|began| began + after)
     }
@@ -518,7 +518,7 @@ impl GroupUpgrade {
     }
 
     pub(super) fn register_wakeups(&mut self, stage: &Stage, window_open: bool, turn: &mut ActorTurn<'_, '_>) {
-        if let Some(at) = self.operator_cancel_time(stage) {
+        if let Some(at) = self.scheduled_manual_rollback_time(stage) {
             turn.until(at);
         }
         let steps = self.current_node_steps(stage);

@@ -64,7 +64,7 @@ impl RunningHealthCheck {
             NextHealthPoll::RetryAfterFailureAt(since) => {
                 let tick = health_poll_schedule(check, since);
                 for condition in &check.conditions {
-                    turn.poll(tick, condition.relevant_change_kind());
+                    turn.poll(tick, condition.cluster_state_to_watch());
                 }
                 turn.until(tick.from(self.deadline).max(tick.after(now)));
                 match first_unmet_condition(check, scope, turn) {

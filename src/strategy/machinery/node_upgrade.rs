@@ -10,7 +10,7 @@ use super::plan::{Drain, ErrorAction, ErrorClass, Gate, OnError, Stage, Step, Tr
 use super::select::has_left_etcd;
 use super::static_pods::StaticPodUpgrade;
 use crate::base::{Collect, Name, Span, Time};
-use crate::strategy::checks::annotations::HonoredAnnotations;
+use crate::strategy::checks::annotations::HonoredDisruptionAnnotations;
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::turn::ActorTurn;
 use crate::strategy::wait::Poll;
@@ -40,7 +40,7 @@ impl NodeUpgradeFailure {
 pub(super) struct GroupUpgradeContext<'a> {
     pub(super) group: UpgradeGroup,
     pub(super) stage: &'a Stage,
-    pub(super) honored_annotations: HonoredAnnotations,
+    pub(super) honored_annotations: HonoredDisruptionAnnotations,
     /// When the group's first node upgrade started. Set only if one timeout covers all drains of the group.
     pub(super) shared_timeout_since: Option<Time>,
     pub(super) on_error: &'a OnError,
@@ -143,7 +143,7 @@ impl NodeUpgrade {
         self.result.as_ref()
     }
 
-    pub(super) fn advance_all_steps(
+    pub(super) fn run_steps_until_blocked(
         &mut self,
         steps: &[Step],
         ctx: &mut GroupUpgradeContext<'_>,
@@ -154,8 +154,8 @@ impl NodeUpgrade {
                 return;
             }
             let Some(step) = steps.get(self.current_step) else { return self.finish(Ok(()), turn) };
-            if self.is_instance_lost(turn) {
-                self.on_instance_lost(ctx, turn);
+            if self.was_instance_deleted_externally(turn) {
+                self.on_instance_deleted_externally(ctx, turn);
                 continue;
             }
             match self.advance_current_step(step, ctx, turn) {
@@ -252,12 +252,12 @@ impl NodeUpgrade {
                 self.launch_replacement(ctx, turn);
                 Some(NodeStepState::HealthCheck(RunningHealthCheck::begin(until, now)))
             }
-            Step::Taint => Some(self.send_in_phase(StepPhase::Premarked, Command::TaintForUpdate(current), turn)),
+            Step::Taint => Some(self.command_in_phase(StepPhase::Premarked, Command::TaintForUpdate(current), turn)),
             Step::Untaint => Some(NodeStepState::AwaitingResponse(turn.give(Command::UntaintForUpdate(current)))),
-            Step::Cordon => Some(self.send_in_phase(StepPhase::Cordoned, Command::Cordon(current), turn)),
+            Step::Cordon => Some(self.command_in_phase(StepPhase::Cordoned, Command::Cordon(current), turn)),
             Step::Uncordon => Some(NodeStepState::AwaitingResponse(turn.give(Command::Uncordon(current)))),
             Step::Exclude => {
-                Some(self.send_in_phase(StepPhase::Detaching, Command::ExcludeFromBalancers(current), turn))
+                Some(self.command_in_phase(StepPhase::Detaching, Command::ExcludeFromBalancers(current), turn))
             }
             Step::Include => Some(NodeStepState::AwaitingResponse(turn.give(Command::IncludeInBalancers(current)))),
             Step::Deregister => {
@@ -272,8 +272,8 @@ impl NodeUpgrade {
             }
             Step::QuorumGuard => turn.seen.instance(current).master.map(|_| NodeStepState::WaitingAtQuorumGuard),
             Step::RemoveMember => self.remove_etcd_member(current, turn),
-            Step::Snapshot => Some(self.send_in_phase(StepPhase::Premarked, Command::Snapshot, turn)),
-            Step::Restore => Some(self.send_in_phase(StepPhase::Transition, Command::Restore, turn)),
+            Step::Snapshot => Some(self.command_in_phase(StepPhase::Premarked, Command::Snapshot, turn)),
+            Step::Restore => Some(self.command_in_phase(StepPhase::Transition, Command::Restore, turn)),
             Step::Drain(config) => {
                 turn.seen.node(current)?;
                 self.enter_phase(Some(StepPhase::Draining), turn);
@@ -294,7 +294,7 @@ impl NodeUpgrade {
                 Some(NodeStepState::UpgradingStaticPods(StaticPodUpgrade::begin(config, master, turn)))
             }
             Step::Transition(how) => {
-                self.begin_node_replace_or_restart(*how, current, ctx, turn);
+                self.replace_or_restart_instance(*how, current, ctx, turn);
                 None
             }
             Step::Gate(gate) => {
@@ -337,7 +337,7 @@ impl NodeUpgrade {
         min + draw.span_below(max.saturating_sub(min))
     }
 
-    fn send_in_phase(&mut self, phase: StepPhase, command: Command, turn: &mut ActorTurn<'_, '_>) -> NodeStepState {
+    fn command_in_phase(&mut self, phase: StepPhase, command: Command, turn: &mut ActorTurn<'_, '_>) -> NodeStepState {
         self.enter_phase(Some(phase), turn);
         NodeStepState::AwaitingResponse(turn.give(command))
     }
@@ -351,7 +351,7 @@ impl NodeUpgrade {
         if self.replacement.is_some() {
             return;
         }
-        let slot_in_zone = turn.seen.node_group_position_in_zone_of(self.node);
+        let slot_in_zone = turn.seen.node_group_slot_in_same_zone(self.node);
         let slot = free_slot_in_same_zone(ctx.group, slot_in_zone, ctx.claimed_slots, turn.seen);
         let (place, order) = match ctx.group {
             UpgradeGroup::Workers(pool) => {
@@ -378,7 +378,7 @@ impl NodeUpgrade {
         }
     }
 
-    fn begin_node_replace_or_restart(
+    fn replace_or_restart_instance(
         &mut self,
         transition: Transition,
         node: NodeId,
@@ -518,7 +518,7 @@ impl NodeUpgrade {
     }
 
     /// Whether something else has deleted the instance and this has not been reported yet.
-    fn is_instance_lost(&self, turn: &ActorTurn<'_, '_>) -> bool {
+    fn was_instance_deleted_externally(&self, turn: &ActorTurn<'_, '_>) -> bool {
         let own = match self.instance {
             InstanceRef::Here(node) | InstanceRef::Restarted(node, _) => Some(node),
             InstanceRef::Coming(..) => None,
@@ -526,7 +526,7 @@ impl NodeUpgrade {
         !self.is_instance_deleted && own.is_some_and(|node| !turn.seen.instance(node).running)
     }
 
-    fn on_instance_lost(&mut self, ctx: &GroupUpgradeContext<'_>, turn: &mut ActorTurn<'_, '_>) {
+    fn on_instance_deleted_externally(&mut self, ctx: &GroupUpgradeContext<'_>, turn: &mut ActorTurn<'_, '_>) {
         self.is_instance_deleted = true;
         let label = &turn.seen.instance(self.node).label;
         let message = format!("instance {label} was deleted by something other than the upgrade tool");

@@ -96,24 +96,24 @@ pub(in crate::strategy) enum RolloutStatus {
     Complete,
     /// The Deployment's Progressing condition is False.
     ProgressDeadlineExceeded,
-    InProgress(RolloutWait),
+    InProgress(IncompleteRolloutReason),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::strategy) enum RolloutWait {
+pub(in crate::strategy) enum IncompleteRolloutReason {
     Updating { updated: u32, desired: u32 },
     OldPods(u32),
     Starting { available: u32, desired: u32 },
 }
 
-impl RolloutWait {
+impl IncompleteRolloutReason {
     pub(in crate::strategy) fn describe(self, name: &str) -> String {
         match self {
-            RolloutWait::Updating { updated, desired } => {
+            IncompleteRolloutReason::Updating { updated, desired } => {
                 format!("rollout of {name}: {updated} of {desired} pods are updated")
             }
-            RolloutWait::OldPods(old) => format!("rollout of {name}: {old} old pod(s) still running"),
-            RolloutWait::Starting { available, desired } => {
+            IncompleteRolloutReason::OldPods(old) => format!("rollout of {name}: {old} old pod(s) still running"),
+            IncompleteRolloutReason::Starting { available, desired } => {
                 format!("rollout of {name}: {available} of {desired} updated pods are available")
             }
         }
@@ -169,9 +169,11 @@ pub(in crate::strategy) fn rollout_status(app: AppId, cluster_view: &ReportedSta
     let desired = cluster_view.pods_wanted(app) - below_partition;
     Some(match () {
         () if object.stalls => RolloutStatus::ProgressDeadlineExceeded,
-        () if updated < desired => RolloutStatus::InProgress(RolloutWait::Updating { updated, desired }),
-        () if old > below_partition => RolloutStatus::InProgress(RolloutWait::OldPods(old)),
-        () if available < desired => RolloutStatus::InProgress(RolloutWait::Starting { available, desired }),
+        () if updated < desired => RolloutStatus::InProgress(IncompleteRolloutReason::Updating { updated, desired }),
+        () if old > below_partition => RolloutStatus::InProgress(IncompleteRolloutReason::OldPods(old)),
+        () if available < desired => {
+            RolloutStatus::InProgress(IncompleteRolloutReason::Starting { available, desired })
+        }
         () => RolloutStatus::Complete,
     })
 }

@@ -11,7 +11,7 @@ use super::rollout::RolloutInProgress;
 use super::select::leftover_surge_nodes;
 use crate::base::{Collect, DynSort, Time};
 use crate::strategy::actor::{Actor, Orders, WaitReason, Wakeups, Window};
-use crate::strategy::checks::annotations::HonoredAnnotations;
+use crate::strategy::checks::annotations::HonoredDisruptionAnnotations;
 use crate::strategy::start::waits_for_start;
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::{NodeId, PoolId};
@@ -116,7 +116,10 @@ impl PlanExecutor {
 
     /// Makes the upgrade respect these annotations on worker nodes and their pods, such as Karpenter's `do-not-disrupt`
     /// or GKE Autopilot's `safe-to-evict`.
-    pub(in crate::strategy) fn honoring_annotations(mut self, annotations: HonoredAnnotations) -> PlanExecutor {
+    pub(in crate::strategy) fn honoring_annotations(
+        mut self,
+        annotations: HonoredDisruptionAnnotations,
+    ) -> PlanExecutor {
         Arc::make_mut(&mut self.config).drain_options.honored_annotations = annotations;
         self
     }
@@ -204,7 +207,7 @@ impl PlanExecutor {
             false
         });
         if stops {
-            return self.fail_once_rollbacks_finish(rolled_back, turn);
+            return self.fail_upgrade_after_rollbacks(rolled_back, turn);
         }
         if turn.now() < self.first_group_start_at {
             return false;
@@ -225,8 +228,9 @@ impl PlanExecutor {
             let since = *self.started_at.get_or_insert(turn.now());
             let (group_stage, drain_options) = config.stage_and_drain_rules_for(stage, group);
             let group = GroupUpgrade::new(group, group_stage, start, &mut self.leftover_surge_nodes, turn);
-            self.running_groups
-                .extend(group.map(|group| group.with_upgrade_wait_start_time(since).with_drain_options(drain_options)));
+            self.running_groups.extend(
+                group.map(|group| group.with_cluster_upgrade_start_time(since).with_drain_options(drain_options)),
+            );
             began = true;
         }
         if self.running_groups.is_empty() && self.pending_groups.is_empty() {
@@ -243,7 +247,7 @@ impl PlanExecutor {
     /// Stops the upgrade after a node group has failed, but lets rollbacks finish first. Returns whether any is still
     /// in progress. `rolled_back` means that the failed group rolled back, in which case the other groups do too if
     /// they can.
-    fn fail_once_rollbacks_finish(&mut self, rolled_back: bool, turn: &mut ActorTurn<'_, '_>) -> bool {
+    fn fail_upgrade_after_rollbacks(&mut self, rolled_back: bool, turn: &mut ActorTurn<'_, '_>) -> bool {
         self.pending_groups.clear();
         if rolled_back {
             self.running_groups.iter_mut().for_each(|group| group.join_rollback_of_other_groups(turn));

@@ -6,7 +6,7 @@ use super::arrival::UpgradeGroup;
 use super::node_upgrade::{GroupUpgradeContext, NodeUpgrade};
 use super::plan::{Groups, Stage, Step};
 use crate::base::Time;
-use crate::strategy::checks::annotations::HonoredAnnotations;
+use crate::strategy::checks::annotations::HonoredDisruptionAnnotations;
 use crate::strategy::turn::ActorTurn;
 use crate::world::ids::NodeId;
 
@@ -38,7 +38,7 @@ impl SingleNodeStepRunner {
                 .pool
                 .map_or(UpgradeGroup::Masters, UpgradeGroup::Workers),
             stage,
-            honored_annotations: HonoredAnnotations::Nothing,
+            honored_annotations: HonoredDisruptionAnnotations::Nothing,
             shared_timeout_since: None,
             on_error: &stage.on_error,
             claimed_slots: &mut Vec::new(),
@@ -49,7 +49,7 @@ impl SingleNodeStepRunner {
             leftover_surge_nodes: &mut Vec::new(),
             lockstep_step_index: None,
         };
-        self.upgrade.advance_all_steps(&stage.steps, &mut context, turn);
+        self.upgrade.run_steps_until_blocked(&stage.steps, &mut context, turn);
         self.upgrade.register_wakeups(&stage.steps, &context, turn);
         self.upgrade.result().map(|result| result.clone().map_err(|failure| failure.message))
     }

@@ -88,7 +88,7 @@ fn parse_upgrade_stage(index: usize, mut reader: Reader<'_>, pools: &[&str]) -> 
         stage.rollback.drain = how;
     }
     for (item, needs) in [
-        (&finish_item, stage.finish.iter().any(needs_surge_nodes)),
+        (&finish_item, stage.finish.iter().any(final_step_needs_surge_nodes)),
         (&errors, stage.groups.are_workers() && stage.on_error.rolls_back()),
         (&cancel, stage.rollback.after.is_some()),
     ] {
@@ -109,7 +109,7 @@ const WORKERS_ONLY_UPGRADE_STEP_ERROR: &str = "only worker node groups can be su
                              its etcd member";
 
 /// Whether a step that runs at the end of a node group's upgrade requires surge nodes.
-fn needs_surge_nodes(finish_step: &FinalStep) -> bool {
+fn final_step_needs_surge_nodes(finish_step: &FinalStep) -> bool {
     match finish_step {
         FinalStep::RemoveExtras(_) | FinalStep::ShrinkGroup(_) | FinalStep::RetireOld => true,
         FinalStep::Soak { rollback_after, .. } => rollback_after.is_some(),

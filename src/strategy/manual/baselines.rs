@@ -12,23 +12,24 @@ use crate::strategy::start::START;
 use crate::world::messages::disturbance::ControlPlaneProcess;
 
 /// The `in-place-no-drain` strategy: upgrades every node in place without draining it.
-pub static IN_PLACE_NO_DRAIN: StrategyEntry = unsafe_strategy_entry(&IN_PLACE_NO_DRAIN_CATALOG_ENTRY, |values| {
+pub static IN_PLACE_NO_DRAIN: StrategyEntry = anti_pattern_strategy_entry(&IN_PLACE_NO_DRAIN_CATALOG_ENTRY, |values| {
     Box::new(PlanExecutor::new(in_place_no_drain_plan(values)))
 });
 /// The `big-bang` strategy: terminates all nodes of a group at once.
-pub static BIG_BANG: StrategyEntry = unsafe_strategy_entry(&ALL_NODES_AT_ONCE_CATALOG_ENTRY, |values| {
+pub static BIG_BANG: StrategyEntry = anti_pattern_strategy_entry(&ALL_NODES_AT_ONCE_CATALOG_ENTRY, |values| {
     Box::new(PlanExecutor::new(all_nodes_at_once_plan(values)))
 });
 /// The `masters-parallel` strategy: replaces several control-plane nodes at a time.
-pub static MASTERS_PARALLEL: StrategyEntry = unsafe_strategy_entry(&PARALLEL_CONTROL_PLANE_CATALOG_ENTRY, |values| {
-    Box::new(PlanExecutor::new(parallel_control_plane_plan(values)))
-});
+pub static MASTERS_PARALLEL: StrategyEntry =
+    anti_pattern_strategy_entry(&PARALLEL_CONTROL_PLANE_CATALOG_ENTRY, |values| {
+        Box::new(PlanExecutor::new(parallel_control_plane_plan(values)))
+    });
 /// The `delete-drain` strategy: drains nodes by deleting pods instead of evicting them.
-pub static DELETE_DRAIN: StrategyEntry = unsafe_strategy_entry(&DRAIN_BY_DELETION_CATALOG_ENTRY, |values| {
+pub static DELETE_DRAIN: StrategyEntry = anti_pattern_strategy_entry(&DRAIN_BY_DELETION_CATALOG_ENTRY, |values| {
     Box::new(PlanExecutor::new(drain_by_pod_deletion_plan(values)))
 });
 
-const fn unsafe_strategy_entry(
+const fn anti_pattern_strategy_entry(
     entry: &'static CatalogEntry,
     build: fn(&SettingValues) -> Box<dyn crate::strategy::Actor>,
 ) -> StrategyEntry {

@@ -10,8 +10,8 @@ use crate::strategy::actor::{Actor, Orders, WaitReason, Wakeups};
 use crate::strategy::drain::{Drain, DrainResult, DrainSettings};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::shell::{
-    COMMAND_STARTUP_TIME_SETTING, CommandStartupDelay, DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING,
-    DRAIN_METHOD_SETTING, EVICTION_RETRY_OVERHEAD_SETTING, operator_drain_settings,
+    CommandStartupDelay, DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING, DRAIN_METHOD_SETTING,
+    EVICTION_RETRY_OVERHEAD_SETTING, SHELL_COMMAND_STARTUP_TIME_SETTING, operator_drain_settings,
 };
 use crate::strategy::start::{START, waits_for_start};
 use crate::strategy::turn::{ActorTurn, CommandIds};
@@ -40,7 +40,7 @@ static KUBECTL_DRAIN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               cordoned. Nothing is upgraded, regardless of `cluster.version.to`.",
     settings: &[
         START,
-        COMMAND_STARTUP_TIME_SETTING,
+        SHELL_COMMAND_STARTUP_TIME_SETTING,
         DRAIN_METHOD_SETTING,
         EVICTION_RETRY_OVERHEAD_SETTING,
         Setting {

@@ -21,7 +21,7 @@ pub static BLUE_GREEN_MANUAL: StrategyEntry = StrategyEntry {
 /// The `canary-pool` strategy: replaces a few nodes and waits for a soak period before replacing the rest.
 pub static CANARY_POOL: StrategyEntry = StrategyEntry {
     entry: &CANARY_POOL_CATALOG_ENTRY,
-    build: |values| Box::new(PlanExecutor::new(canary_second_pool_plan(values))),
+    build: |values| Box::new(PlanExecutor::new(canary_pool_upgrade_plan(values))),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
@@ -164,7 +164,7 @@ fn manual_blue_green_plan(values: &SettingValues) -> Plan {
     Plan::of(values.span("start"), vec![replaced_masters(Amount::count(1)), pools])
 }
 
-fn canary_second_pool_plan(values: &SettingValues) -> Plan {
+fn canary_pool_upgrade_plan(values: &SettingValues) -> Plan {
     let first = values.int_or_percent("canary");
     let ready = Gate::of(vec![Condition::ExtrasReady], SCRIPT_POLL).provisions();
     let drain = kubectl_drain_step(values);

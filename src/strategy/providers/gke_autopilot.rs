@@ -5,7 +5,7 @@ use super::gke_surge::{
 };
 use crate::base::{IntOrPercent, Span};
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
-use crate::strategy::checks::annotations::HonoredAnnotations;
+use crate::strategy::checks::annotations::HonoredDisruptionAnnotations;
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{
@@ -89,5 +89,5 @@ pub(in crate::strategy) fn gke_autopilot_upgrade_tool(values: &SettingValues) ->
     };
     let window = daily_window(values, "maintenance_window_start", "maintenance_window_duration", false);
     let plan = Plan { window, ..Plan::of(values.span("start"), vec![managed_control_plane(), workers]) };
-    PlanExecutor::new(plan).honoring_annotations(HonoredAnnotations::GkeAutopilot)
+    PlanExecutor::new(plan).honoring_annotations(HonoredDisruptionAnnotations::GkeAutopilot)
 }

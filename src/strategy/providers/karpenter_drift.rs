@@ -2,7 +2,7 @@
 
 use crate::base::Span;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
-use crate::strategy::checks::annotations::HonoredAnnotations;
+use crate::strategy::checks::annotations::HonoredDisruptionAnnotations;
 use crate::strategy::drain::{DrainSettings, PdbBypass};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{WATCH_POLL, managed_control_plane, node_ready};
@@ -116,11 +116,11 @@ pub(in crate::strategy) struct KarpenterDriftSettings {
 }
 
 impl KarpenterDriftSettings {
-    pub(in crate::strategy) fn honored_annotations(&self) -> HonoredAnnotations {
+    pub(in crate::strategy) fn honored_annotations(&self) -> HonoredDisruptionAnnotations {
         if self.termination_grace_period.is_some() {
-            HonoredAnnotations::KarpenterDriftWithGrace
+            HonoredDisruptionAnnotations::KarpenterDriftWithGrace
         } else {
-            HonoredAnnotations::KarpenterDrift
+            HonoredDisruptionAnnotations::KarpenterDrift
         }
     }
 }

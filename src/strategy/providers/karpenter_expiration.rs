@@ -2,7 +2,7 @@
 
 use super::karpenter_drift::{NODE_DRIFT_POLL_INTERVAL, termination_drain_step};
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
-use crate::strategy::checks::annotations::HonoredAnnotations;
+use crate::strategy::checks::annotations::HonoredDisruptionAnnotations;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{WATCH_POLL, managed_control_plane, node_ready};
 use crate::strategy::machinery::*;
@@ -70,5 +70,5 @@ pub(in crate::strategy) fn karpenter_expiration_tool(values: &SettingValues) -> 
     };
     let pools = pools.at_once(Amount::up(values.int_or_percent("of_one_age")));
     PlanExecutor::new(Plan::of(values.span("start"), vec![managed_control_plane(), pools]))
-        .honoring_annotations(HonoredAnnotations::KarpenterExpiration)
+        .honoring_annotations(HonoredDisruptionAnnotations::KarpenterExpiration)
 }

@@ -123,7 +123,7 @@ impl Clone for Box<dyn RunningCommand> {
 }
 
 /// Reports that a runbook command has started but not finished. `task` does its remaining work.
-pub(super) fn continue_command(task: impl RunningCommand + 'static) -> CommandStartResult {
+pub(super) fn command_still_running(task: impl RunningCommand + 'static) -> CommandStartResult {
     Ok(Some(Box::new(task)))
 }
 

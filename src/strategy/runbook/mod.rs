@@ -21,7 +21,7 @@ pub(crate) use syntax::{FaultCommand, Runbook, RunbookStep, statement_ranges};
 use super::entry::{StrategyEntry, TargetVersionUse};
 use super::machinery::setting;
 use super::self_hosted::kubeadm::{IMAGE_PULL_TIME_SETTING, PACKAGE_INSTALL_TIME_SETTING};
-use super::shell::COMMAND_STARTUP_TIME_SETTING;
+use super::shell::SHELL_COMMAND_STARTUP_TIME_SETTING;
 use super::start::START;
 use crate::config::{CatalogEntry, Setting, SettingKind};
 
@@ -30,7 +30,7 @@ pub(crate) const RUNBOOK_COMMANDS_SETTING_KEY: &str = "commands";
 /// The key of the setting that holds the runbook's file name, which reports print.
 pub(crate) const RUNBOOK_FILE_SETTING_KEY: &str = "file";
 /// The setting that selects the kOps release.
-pub(crate) const KOPS_RELEASE_KEY: &str = "kops";
+pub(crate) const KOPS_RELEASE_SETTING_KEY: &str = "kops";
 /// The keys of the settings that hold the kOps cluster spec's `rollingUpdate.maxSurge` and `maxUnavailable`.
 pub(crate) const KOPS_SPEC_SETTING_KEYS: [&str; 2] = ["kops_max_surge", "kops_max_unavailable"];
 
@@ -79,11 +79,11 @@ static RUNBOOK_SETTINGS: [Setting; 9] = [
         "The file name that reports give for the runbook's lines. The file is not read.",
         "rollproof's choice: a runbook without a file is named after the setting that holds it",
     ),
-    COMMAND_STARTUP_TIME_SETTING,
+    SHELL_COMMAND_STARTUP_TIME_SETTING,
     IMAGE_PULL_TIME_SETTING,
     PACKAGE_INSTALL_TIME_SETTING,
     setting(
-        KOPS_RELEASE_KEY,
+        KOPS_RELEASE_SETTING_KEY,
         SettingKind::Choice(&["auto", "kops", "kops-1.30", "kops-1.15", "kops-2018"]),
         "\"auto\"",
         "The kOps release that runs the `kops` commands, by the name of its strategy. `auto` is the release for the \

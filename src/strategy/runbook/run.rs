@@ -6,14 +6,14 @@ use super::cluster::{control_plane_nodes, node_name};
 use super::context::{CommandContext, CommandError, CommandExitResult, RunbookConfig, RunningCommand};
 use super::side_effects::CommandSideEffects;
 use super::syntax::{Runbook, RunbookStep};
-use super::{KOPS_RELEASE_KEY, KOPS_SPEC_SETTING_KEYS, RUNBOOK_FILE_SETTING_KEY, WorkloadName, tools};
+use super::{KOPS_RELEASE_SETTING_KEY, KOPS_SPEC_SETTING_KEYS, RUNBOOK_FILE_SETTING_KEY, WorkloadName, tools};
 use crate::base::Time;
 use crate::config::SettingValues;
 use crate::strategy::actor::{Actor, Orders, Wakeups};
 use crate::strategy::machinery::parts::{CLIENT_GO_RATE, NON_ETCD_STATIC_PODS};
 use crate::strategy::self_hosted::kops::KopsRelease;
 use crate::strategy::self_hosted::kubeadm::{IMAGE_PULL_TIME_SETTING, PACKAGE_INSTALL_TIME_SETTING};
-use crate::strategy::shell::{COMMAND_STARTUP_TIME_SETTING, CommandStartupDelay};
+use crate::strategy::shell::{CommandStartupDelay, SHELL_COMMAND_STARTUP_TIME_SETTING};
 use crate::strategy::start::{START, waits_for_start};
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::NodeId;
@@ -99,10 +99,10 @@ impl RunbookRun {
             file: values.text(RUNBOOK_FILE_SETTING_KEY).to_owned(),
             workloads,
             start_delay: values.span(START.key),
-            command_startup_delay: values.dist(COMMAND_STARTUP_TIME_SETTING.key),
+            command_startup_delay: values.dist(SHELL_COMMAND_STARTUP_TIME_SETTING.key),
             image_pull_time: values.span(IMAGE_PULL_TIME_SETTING.key),
             package_install_time: values.span(PACKAGE_INSTALL_TIME_SETTING.key),
-            kops_release: values.choice(KOPS_RELEASE_KEY),
+            kops_release: values.choice(KOPS_RELEASE_SETTING_KEY),
             kops_max_surge,
             kops_max_unavailable,
         };

@@ -24,7 +24,7 @@ pub static CLUSTER_API: StrategyEntry = StrategyEntry {
 const CAPI_DRAIN_RETRY_INTERVAL: Span = Span::secs(20);
 /// On an unreachable node, the drain stops waiting for a pod this long after its deletion. Source: cluster-api
 /// core/reconcilers/machine/machine_controller.go, drainNode.
-const UNREACHABLE_NODE_POD_WAIT: Span = Span::secs(1);
+const UNREACHABLE_NODE_POD_DELETION_TIMEOUT: Span = Span::secs(1);
 /// Interval between preflight checks. Source: cluster-api controlplane/kubeadm, preflightFailedRequeueAfter.
 const CAPI_PREFLIGHT_CHECK_INTERVAL: Span = Span::secs(15);
 /// Delay before a failed reconcile is retried. Estimate: roughly the middle of controller-runtime's exponential
@@ -109,7 +109,7 @@ static CLUSTER_API_SETTINGS: [Setting; 6] = [
 
 pub(in crate::strategy) fn cluster_api_upgrade_plan(values: &SettingValues) -> Plan {
     let timeout = unless_zero(values, "node_drain_timeout");
-    let skip_wait = Some(SkipWait { after: UNREACHABLE_NODE_POD_WAIT, unreachable: true });
+    let skip_wait = Some(SkipWait { after: UNREACHABLE_NODE_POD_DELETION_TIMEOUT, unreachable: true });
     let how = DrainSettings {
         retry: CAPI_DRAIN_RETRY_INTERVAL,
         look: CAPI_DRAIN_RETRY_INTERVAL,

@@ -12,7 +12,7 @@ use crate::world::messages::fact::StepPhase;
 
 /// The `kubeadm` strategy.
 pub static KUBEADM: StrategyEntry = StrategyEntry {
-    entry: &KUBEADM_STRATEGY_INFO,
+    entry: &KUBEADM_CATALOG_ENTRY,
     build: |values| Box::new(PlanExecutor::new(kubeadm_upgrade_plan(values))),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
@@ -27,7 +27,7 @@ const ETCD_HEALTH_CHECK_INTERVAL: Span = Span::secs(15);
 /// Timeout of the etcd health check: ten attempts, 15 s apart. Source: kubeadm `app/phases/upgrade/staticpods.go`.
 const ETCD_HEALTH_CHECK_TIMEOUT: Span = Span::secs(135);
 
-static KUBEADM_STRATEGY_INFO: CatalogEntry = CatalogEntry {
+static KUBEADM_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "kubeadm",
     about: "kubeadm upgrade: upgrades control-plane nodes and then workers in place, one at a time, draining each node \
             before its kubelet upgrade.",

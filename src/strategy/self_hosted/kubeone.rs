@@ -15,13 +15,13 @@ use crate::world::messages::fact::StepPhase;
 
 /// The `kubeone` strategy.
 pub static KUBEONE: StrategyEntry = StrategyEntry {
-    entry: &KUBEONE_STRATEGY_INFO,
+    entry: &KUBEONE_CATALOG_ENTRY,
     build: |values| Box::new(PlanExecutor::new(kubeone_upgrade_plan(values))),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
 
-static KUBEONE_STRATEGY_INFO: CatalogEntry = CatalogEntry {
+static KUBEONE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "kubeone",
     about: "KubeOne: drains and upgrades control-plane nodes with kubeadm, 30 s apart, then rolls the \
             MachineDeployments. Worker drains are abandoned after two hours.",

@@ -12,13 +12,13 @@ use crate::world::messages::fact::StepPhase;
 
 /// The `kubespray` strategy.
 pub static KUBESPRAY: StrategyEntry = StrategyEntry {
-    entry: &KUBESPRAY_STRATEGY_INFO,
+    entry: &KUBESPRAY_CATALOG_ENTRY,
     build: |values| Box::new(PlanExecutor::new(kubespray_upgrade_plan(values))),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
 
-static KUBESPRAY_STRATEGY_INFO: CatalogEntry = CatalogEntry {
+static KUBESPRAY_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "kubespray",
     about: "Kubespray upgrade playbook: drains and upgrades control-plane nodes one at a time, then workers in \
             batches, all in place.",

@@ -11,7 +11,7 @@ use crate::world::messages::fact::StepPhase;
 
 /// The `kured` strategy.
 pub static KURED: StrategyEntry = StrategyEntry {
-    entry: &KURED_STRATEGY_INFO,
+    entry: &KURED_CATALOG_ENTRY,
     build: |values| Box::new(PlanExecutor::new(kured_reboot_plan(values))),
     target: TargetVersionUse::Ignored,
     hides_etcd: false,
@@ -21,7 +21,7 @@ pub static KURED: StrategyEntry = StrategyEntry {
 /// `cmd/kured/main.go`, `rebootAsRequired`: delaytick of a minute.
 const REBOOT_LOCK_CHECK_DELAY_RANGE: (Span, Span) = (Span::secs(30), Span::secs(90));
 
-static KURED_STRATEGY_INFO: CatalogEntry = CatalogEntry {
+static KURED_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "kured",
     about: "kured: drains and reboots nodes one at a time, coordinated by a cluster-wide lock. Does not change the \
             Kubernetes version.",

@@ -10,13 +10,13 @@ use crate::world::messages::fact::StepPhase;
 
 /// The `microk8s` strategy.
 pub static MICROK8S: StrategyEntry = StrategyEntry {
-    entry: &MICROK8S_STRATEGY_INFO,
+    entry: &MICROK8S_CATALOG_ENTRY,
     build: |values| Box::new(PlanExecutor::new(microk8s_upgrade_plan(values))),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
 
-static MICROK8S_STRATEGY_INFO: CatalogEntry = CatalogEntry {
+static MICROK8S_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "microk8s",
     about: "MicroK8s manual upgrade: drains each node, refreshes its snap and uncordons it, control-plane nodes first.",
     details: "MicroK8s is upgraded by a snap refresh, which stops a node's datastore, API server, controllers and \

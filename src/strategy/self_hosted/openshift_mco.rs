@@ -12,7 +12,7 @@ use crate::world::messages::disturbance::ControlPlaneProcess;
 
 /// The `openshift-mco` strategy.
 pub static OPENSHIFT_MCO: StrategyEntry = StrategyEntry {
-    entry: &OPENSHIFT_MCO_STRATEGY_INFO,
+    entry: &OPENSHIFT_MCO_CATALOG_ENTRY,
     build: |values| Box::new(PlanExecutor::new(openshift_upgrade_plan(values))),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
@@ -31,7 +31,7 @@ const MCO_DRAIN_RETRY_SCHEDULE: DrainAttempts = DrainAttempts {
 /// pkg/controller/drain/drain_controller.go, drainTimeoutDuration.
 const SLOW_DRAIN_ALERT_DELAY: Span = Span::mins(60);
 
-static OPENSHIFT_MCO_STRATEGY_INFO: CatalogEntry = CatalogEntry {
+static OPENSHIFT_MCO_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "openshift-mco",
     about: "OpenShift: updates the control-plane static pods, then drains and reboots the nodes of each \
             MachineConfigPool. Drains are retried indefinitely.",

@@ -11,13 +11,13 @@ use crate::world::messages::fact::StepPhase;
 
 /// The `rancher` strategy.
 pub static RANCHER: StrategyEntry = StrategyEntry {
-    entry: &RANCHER_STRATEGY_INFO,
+    entry: &RANCHER_CATALOG_ENTRY,
     build: |values| Box::new(PlanExecutor::new(rancher_upgrade_plan(values))),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
 
-static RANCHER_STRATEGY_INFO: CatalogEntry = CatalogEntry {
+static RANCHER_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "rancher",
     about: "Rancher provisioning (RKE2, K3s): upgrades control-plane nodes one at a time, then workers, all in place. \
             Does not drain by default.",

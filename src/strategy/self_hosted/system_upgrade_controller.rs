@@ -12,7 +12,7 @@ use crate::world::messages::fact::StepPhase;
 
 /// The `system-upgrade-controller` strategy.
 pub static SYSTEM_UPGRADE_CONTROLLER: StrategyEntry = StrategyEntry {
-    entry: &UPGRADE_CONTROLLER_STRATEGY_INFO,
+    entry: &UPGRADE_CONTROLLER_CATALOG_ENTRY,
     build: |values| Box::new(PlanExecutor::new(k3s_upgrade_plan(values))),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
@@ -23,7 +23,7 @@ pub static SYSTEM_UPGRADE_CONTROLLER: StrategyEntry = StrategyEntry {
 const K8S_JOB_POD_RETRY_SCHEDULE: DrainAttempts =
     DrainAttempts { length: Span::ZERO, pause: Span::secs(10), slow_after: Span::mins(5), slow_pause: Span::mins(6) };
 
-static UPGRADE_CONTROLLER_STRATEGY_INFO: CatalogEntry = CatalogEntry {
+static UPGRADE_CONTROLLER_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "system-upgrade-controller",
     about: "Rancher system-upgrade-controller: runs Jobs that upgrade K3s servers and then agents in place. Containers \
             keep running during the restart.",

@@ -12,7 +12,7 @@ use crate::world::messages::fact::StepPhase;
 
 /// The `talos-k8s` strategy: `talosctl upgrade-k8s`.
 pub static TALOS_K8S: StrategyEntry = StrategyEntry {
-    entry: &TALOS_K8S_STRATEGY_INFO,
+    entry: &TALOS_K8S_CATALOG_ENTRY,
     build: |values| Box::new(PlanExecutor::new(talos_k8s_upgrade_plan(values))),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
@@ -20,7 +20,7 @@ pub static TALOS_K8S: StrategyEntry = StrategyEntry {
 
 /// The `talos-os` strategy: `talosctl upgrade`.
 pub static TALOS_OS: StrategyEntry = StrategyEntry {
-    entry: &TALOS_OS_STRATEGY_INFO,
+    entry: &TALOS_OS_CATALOG_ENTRY,
     build: |values| Box::new(PlanExecutor::new(talos_os_upgrade_plan(values))),
     target: TargetVersionUse::Ignored,
     hides_etcd: false,
@@ -28,13 +28,13 @@ pub static TALOS_OS: StrategyEntry = StrategyEntry {
 
 /// The `talos-os-1.12` strategy: `talosctl upgrade` in Talos 1.12 and earlier.
 pub static TALOS_OS_1_12: StrategyEntry = StrategyEntry {
-    entry: &TALOS_OS_1_12_STRATEGY_INFO,
+    entry: &TALOS_OS_1_12_CATALOG_ENTRY,
     build: |values| Box::new(PlanExecutor::new(talos_os_upgrade_plan(values))),
     target: TargetVersionUse::Ignored,
     hides_etcd: false,
 };
 
-static TALOS_K8S_STRATEGY_INFO: CatalogEntry = CatalogEntry {
+static TALOS_K8S_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "talos-k8s",
     about: "talosctl upgrade-k8s: upgrades each control-plane component on all nodes in turn, then every kubelet. Does \
             not drain nodes.",
@@ -86,7 +86,7 @@ static TALOS_K8S_SETTINGS: [Setting; 5] = [
     ),
 ];
 
-static TALOS_OS_STRATEGY_INFO: CatalogEntry = CatalogEntry {
+static TALOS_OS_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "talos-os",
     about: "talosctl upgrade: installs a new Talos image, then drains and reboots each node in turn. Does not change \
             the Kubernetes version.",
@@ -99,7 +99,7 @@ static TALOS_OS_STRATEGY_INFO: CatalogEntry = CatalogEntry {
     sources: TALOS_OS_UPGRADE_SOURCES,
 };
 
-static TALOS_OS_1_12_STRATEGY_INFO: CatalogEntry = CatalogEntry {
+static TALOS_OS_1_12_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "talos-os-1.12",
     about: "talosctl upgrade up to Talos 1.12: requires healthy etcd, then each node drains itself and reboots even if \
             the drain fails.",

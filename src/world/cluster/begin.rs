@@ -226,7 +226,7 @@ impl World {
             pool,
             master: None,
             slot,
-            zone: listed.map_or_else(|| layout.zone_at_position(&self.spec, pool, slot), |node| node.zone),
+            zone: listed.map_or_else(|| layout.zone_for_node_group_index(&self.spec, pool, slot), |node| node.zone),
             version: listed.and_then(|node| node.version).unwrap_or(self.spec.control_plane.from),
             detached: false,
             running: true,

@@ -38,7 +38,7 @@ impl World {
     /// Fills `pods` with each control-plane node's static pods. Returns an error if `client` cannot reach the API.
     pub fn reported(&mut self, client: ClientId, pods: &mut Vec<[StaticPod; 4]>) -> Result<(), ApiError> {
         pods.clear();
-        let serves = self.etcd.serving_predicate();
+        let serves = self.etcd.serving_members_predicate();
         for master in self.control_plane.ids() {
             let pod =
                 |process, ready, runs| StaticPod { version: self.static_pods.started(master, process), ready, runs };
@@ -131,7 +131,7 @@ impl World {
                     .map_or_else(|error| Finished(Err(error)), |()| InProgress);
             }
             Command::RemoveMember(master) => {
-                self.api.retire_managed_replica(master, &mut ctx!(self));
+                self.api.move_clients_off_retired_server(master, &mut ctx!(self));
                 let requester = EtcdMemberChangeRequester::Operator(reply_to);
                 self.submit_etcd_member_change(MemberChange::Remove(master), requester);
                 return InProgress;
@@ -152,9 +152,9 @@ impl World {
             Command::Reboot(node) => self.cloud.restart(node, false, &mut ctx!(self)),
             Command::Reimage(node) => self.cloud.restart(node, true, &mut ctx!(self)),
             Command::StopMasterProcess { master, process, signal } => {
-                self.stop_replica_process(master, process, signal)
+                self.stop_control_plane_process(master, process, signal)
             }
-            Command::StartMasterProcess { master, process } => self.start_replica_process(master, process),
+            Command::StartMasterProcess { master, process } => self.start_control_plane_process(master, process),
             Command::StopNodeProcess { node, process } => self.stop_node_process(node, process),
             Command::StartNodeProcess { node, process } => self.start_node_process(node, process),
             Command::SwapStaticPod { master, process, version } => {
@@ -167,7 +167,7 @@ impl World {
 
     fn install_kubelet(&mut self, node: NodeId, version: Version) {
         if let Some(master) = self.control_plane_replica_on(node) {
-            self.static_pods.pin_pod_versions(master);
+            self.static_pods.keep_current_static_pod_versions(master);
         }
         self.cloud.install(node, version);
     }
@@ -182,7 +182,7 @@ impl World {
             self.api.client_stops(client, &mut ctx!(self));
             self.api.client_starts(client, version, &mut ctx!(self));
         }
-        self.start_replica_process(replica, process);
+        self.start_control_plane_process(replica, process);
         self.changes.all();
     }
 
@@ -195,7 +195,12 @@ impl World {
         }
     }
 
-    pub(super) fn stop_replica_process(&mut self, replica: MasterId, process: ControlPlaneProcess, signal: Signal) {
+    pub(super) fn stop_control_plane_process(
+        &mut self,
+        replica: MasterId,
+        process: ControlPlaneProcess,
+        signal: Signal,
+    ) {
         match process {
             ControlPlaneProcess::Etcd => self.etcd.signal(replica, signal, &mut ctx!(self)),
             ControlPlaneProcess::ApiServer => self.api.signal(replica, signal, &mut ctx!(self)),
@@ -216,7 +221,7 @@ impl World {
         self.api.process_is(client, false, &mut ctx!(self));
     }
 
-    pub(super) fn start_replica_process(&mut self, replica: MasterId, process: ControlPlaneProcess) {
+    pub(super) fn start_control_plane_process(&mut self, replica: MasterId, process: ControlPlaneProcess) {
         let node = self.control_plane[replica].node;
         let in_the_way = match process {
             ControlPlaneProcess::ApiServer => self.api.holds_port(replica),
@@ -261,7 +266,7 @@ impl World {
             }
             NodeProcess::Proxy => {
                 self.proxies.stops(node);
-                self.on_kube_proxy_idle(node);
+                self.resume_kube_proxy_watch_if_idle(node);
                 if let Some(client) = self.proxies.client(node) {
                     self.api.client_stops(client, &mut ctx!(self));
                 }

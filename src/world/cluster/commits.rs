@@ -25,7 +25,7 @@ impl World {
         }
         let result = self.commit_to_store(&change);
         if result.is_ok() {
-            self.notify_status_overwritten(request, &change);
+            self.notify_kubelet_of_foreign_status(request, &change);
         }
         self.api.applied(request, result, &mut ctx!(self));
     }
@@ -33,7 +33,7 @@ impl World {
     /// Notifies a kubelet when another client marks its pod unready or its node Unknown. A kubelet's watch normally
     /// skips status updates, since it writes them itself. But the node lifecycle controller's queued writes can arrive
     /// after the kubelet has recovered.
-    fn notify_status_overwritten(&mut self, request: RequestId, change: &Change) {
+    fn notify_kubelet_of_foreign_status(&mut self, request: RequestId, change: &Change) {
         let (node, pod) = match *change {
             Change::PodStatus { pod, ready: false, .. } => (self.store.pods().now(pod).node, Some(pod)),
             Change::NodeStatus { node, ready: NodeReady::Unknown } => (Some(node), None),
@@ -80,7 +80,7 @@ impl World {
         let (kinds, proxies) = (&self.client_kinds, &self.proxies);
         let at_work = |client| matches!(kinds[client], ClientKind::Proxy(node) if proxies.is_busy(node));
         self.api.publish(at_work, &mut ctx!(self));
-        self.notify_balancers_and_pollers();
+        self.notify_load_balancers_and_tools();
     }
 
     /// Counts a kubelet's node status update as a heartbeat, if lease renewals are simulated as writes. Source:
@@ -98,7 +98,7 @@ impl World {
     }
 
     /// Passes the latest committed write on to the consumers that have no watch: load balancers and polling tools.
-    fn notify_balancers_and_pollers(&mut self) {
+    fn notify_load_balancers_and_tools(&mut self) {
         let (mut nodes, mut endpoints) = (false, None);
         for touched in self.store.objects_in_last_write() {
             match touched {

@@ -38,8 +38,10 @@ impl World {
             Disturbance::CloudTrouble(trouble) => self.cloud.trouble_begins(trouble),
             Disturbance::CloudMends(trouble) => self.cloud.trouble_ends(trouble, &mut ctx!(self)),
             Disturbance::FlawedImage { pool, flaw, is } => self.cloud.image_is_flawed(pool, flaw, is),
-            Disturbance::StopProcess { master, process, signal } => self.stop_replica_process(master, process, signal),
-            Disturbance::StartProcess { master, process } => self.start_replica_process(master, process),
+            Disturbance::StopProcess { master, process, signal } => {
+                self.stop_control_plane_process(master, process, signal)
+            }
+            Disturbance::StartProcess { master, process } => self.start_control_plane_process(master, process),
             Disturbance::ClockPace { master, pace } => self.set_clock_speed(master, pace),
             Disturbance::VolumesHang { node, hang } => self.controllers.volumes_hang(node, hang, &mut ctx!(self)),
             Disturbance::CutApi { from_etcd } => self.set_api_partition(from_etcd, true),
@@ -81,7 +83,7 @@ impl World {
 
     /// Connects all load-balanced API clients to one API server.
     pub(crate) fn pin_clients_to_api_server(&mut self, server_id: MasterId) {
-        self.api.pin_clients_to(server_id, &mut ctx!(self));
+        self.api.move_balanced_clients_to_server(server_id, &mut ctx!(self));
         self.flush_notices_and_requests();
     }
 

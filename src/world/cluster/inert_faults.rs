@@ -64,7 +64,7 @@ impl World {
     fn last_dormant_fault_trigger(&self, repair: Disturbance) -> Option<LatentFaultTrigger> {
         match repair {
             Disturbance::Cloud(CloudDisturbance::MendBoot(node)) | Disturbance::MendBoot(node) => {
-                self.cloud.current_boot_id(node).map(LatentFaultTrigger::Boot)
+                self.cloud.instance_name_and_boot_number(node).map(LatentFaultTrigger::Boot)
             }
             Disturbance::Etcd(EtcdDisturbance::CorruptMember { master, .. })
             | Disturbance::CorruptMember { master, .. } => {

@@ -19,14 +19,14 @@ impl World {
             CloudNotice::ShutsDown(node) => self.kubelets.shuts_down(node, &mut ctx!(self)),
             CloudNotice::MachineStops(node) => self.on_instance_shutdown(node),
             CloudNotice::MachineOff(node) => {
-                self.kill_remaining_services(node);
+                self.kill_api_server_at_shutdown(node);
                 self.on_power_off(node);
                 // Terminating an instance also destroys its disk, so the kubelet loses its local state.
                 self.kubelets.wiped(node, self.now);
                 self.controllers.machine_gone(node, &mut ctx!(self));
             }
             CloudNotice::MachineRestarts(node, wiped) => {
-                self.kill_remaining_services(node);
+                self.kill_api_server_at_shutdown(node);
                 self.reboot_instance(node, wiped);
             }
             CloudNotice::Linked(node, linked) => {
@@ -49,7 +49,7 @@ impl World {
 
     /// Kills a node's API server at the end of a shutdown. systemd kills remaining services before it stops the
     /// network, so clients see their connections close.
-    fn kill_remaining_services(&mut self, node: NodeId) {
+    fn kill_api_server_at_shutdown(&mut self, node: NodeId) {
         let closes = self.spec.control_plane.machine.closes_sockets;
         if let Some(master) = self.control_plane_replica_on(node).filter(|_| closes) {
             self.api.signal(master, Signal::Kill, &mut ctx!(self));

@@ -160,7 +160,7 @@ impl World {
             Event::Etcd(event) => self.etcd.step(event, &mut ctx!(self)),
             Event::Api(ApiEvent::Delivers { client, revision }) => self.deliver_watch_events(client, revision),
             Event::Api(ApiEvent::Admitted(request)) if self.operators.is_some() => {
-                self.finish_admission_and_review_eviction(request)
+                self.finish_request_admission(request)
             }
             Event::Api(event) => self.api.step(event, &mut ctx!(self)),
             Event::Controllers(event) => self.controllers.step(event, &mut ctx!(self)),
@@ -251,11 +251,11 @@ impl World {
             cursor.revision = cursor.revision.max(revision);
         }
         self.proxies.step(event, &mut ctx!(self));
-        self.on_kube_proxy_idle(node);
+        self.resume_kube_proxy_watch_if_idle(node);
     }
 
     /// Stops buffering watch updates for the node's kube-proxy, unless it is in the middle of a sync.
-    fn on_kube_proxy_idle(&mut self, node: NodeId) {
+    fn resume_kube_proxy_watch_if_idle(&mut self, node: NodeId) {
         if let Some(client) = self.proxies.client(node)
             && !self.proxies.is_busy(node)
         {

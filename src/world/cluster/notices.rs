@@ -37,17 +37,17 @@ impl World {
             Notice::Leads(component, master, leads) => self.on_leadership_changed(component, master, leads),
             Notice::HostChanged(node) => self.on_host_changed(node),
             Notice::StaticPod(StaticPodNotice::Stops(master, pod)) => {
-                self.stop_replica_process(master, pod, Signal::Term)
+                self.stop_control_plane_process(master, pod, Signal::Term)
             }
             Notice::StaticPod(StaticPodNotice::Killed(master, pod)) => {
-                self.stop_replica_process(master, pod, Signal::Kill)
+                self.stop_control_plane_process(master, pod, Signal::Kill)
             }
             Notice::StaticPod(StaticPodNotice::Starts(master, pod)) => self.start_static_pod(master, pod),
             Notice::Joining(JoinNotice::Reconfigure(change, master)) => {
                 self.submit_etcd_member_change(change, EtcdMemberChangeRequester::Join(master));
             }
             Notice::Joining(JoinNotice::StartMember(master)) => {
-                self.start_replica_process(master, ControlPlaneProcess::Etcd)
+                self.start_control_plane_process(master, ControlPlaneProcess::Etcd)
             }
         }
     }

@@ -82,7 +82,7 @@ impl World {
         let (Some(&index), Some(operators)) = (index, &mut self.operators) else {
             return self.traffic.sigterm(pod, &mut ctx!(self));
         };
-        operators.applications[index].request_stop(pod);
+        operators.applications[index].queue_pod_for_sigterm(pod);
         self.reconcile_replicated_app(index);
     }
 
@@ -122,7 +122,7 @@ impl World {
         let Some(hook) = timer.checked_sub(operators.applications.len()) else {
             return self.reconcile_replicated_app(timer);
         };
-        if let Some(pod) = operators.reconcile_eviction_hook(hook, &mut ctx!(self)).filter(|_| has_api) {
+        if let Some(pod) = operators.reconcile_intercepted_evictions(hook, &mut ctx!(self)).filter(|_| has_api) {
             self.effects.facts.push(Fact::OperatorDeletes { pod });
             let deleted = self.commit_to_store(&Change::DeletePod { pod, grace: None });
             debug_assert!(deleted.is_ok(), "an operator deletes only pods that exist");
@@ -131,8 +131,8 @@ impl World {
 
     /// Completes the admission of a write, which an eviction webhook may deny.
     #[inline(never)]
-    pub(super) fn finish_admission_and_review_eviction(&mut self, request: RequestId) {
-        let eviction = self.api.eviction_in_admission(request);
+    pub(super) fn finish_request_admission(&mut self, request: RequestId) {
+        let eviction = self.api.evicted_pod_and_ignored_webhooks(request);
         let denial = eviction
             .zip(self.operators.as_mut())
             .and_then(|((pod, failed), operators)| operators.review_eviction(pod, &failed, &mut ctx!(self)).err());

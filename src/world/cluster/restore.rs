@@ -78,7 +78,7 @@ impl World {
         self.backups.newest = Some(saved);
         for master in self.control_plane.ids() {
             for process in [ControlPlaneProcess::Etcd, ControlPlaneProcess::ApiServer] {
-                self.start_replica_process(master, process);
+                self.start_control_plane_process(master, process);
             }
         }
         for node in vanished {

@@ -98,7 +98,7 @@ impl StaticPods {
     }
 
     /// Makes a node's static pods keep their versions, whatever is installed on the node later.
-    pub(crate) fn pin_pod_versions(&mut self, replica: MasterId) {
+    pub(crate) fn keep_current_static_pod_versions(&mut self, replica: MasterId) {
         for manifest in &mut self.manifests[replica] {
             manifest.manifest_version.get_or_insert(manifest.started_version);
         }

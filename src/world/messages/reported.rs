@@ -221,7 +221,7 @@ impl<'a> ReportedState<'a> {
     /// Whether the pod belongs to a DaemonSet, so that drains leave it alone.
     pub fn is_of_daemon_set(&self, pod: PodId) -> bool {
         let app = self.store.pods().app(pod);
-        self.spec.apps[app].is_daemon() && !self.store.drains_evict_daemon_set(app)
+        self.spec.apps[app].is_daemon() && !self.store.is_daemon_set_evicted_by_drain(app)
     }
     /// The desired number of pods of a workload.
     pub fn pods_wanted(&self, app: AppId) -> u32 {
@@ -240,7 +240,7 @@ impl<'a> ReportedState<'a> {
         self.instances().filter(suits).count() as u32
     }
     /// Returns a position (slot) in `node`'s node group for launching a new node in the same zone as `node`.
-    pub(crate) fn node_group_position_in_zone_of(&self, node: NodeId) -> u32 {
+    pub(crate) fn node_group_slot_in_same_zone(&self, node: NodeId) -> u32 {
         let (instance, layout) = (self.instance(node), self.store.layout());
         let is_listed = layout.initial_node_at(instance.pool, 0).is_some();
         let turn = || layout.launch_zones(self.spec, instance.pool).position(|zone| zone == instance.zone);

@@ -198,13 +198,13 @@ impl ClusterLayout {
 
     /// The zone of a new node at this position of a node group. Positions are assigned to the group's zones
     /// round-robin.
-    pub(crate) fn zone_at_position(&self, spec: &Spec, pool: Option<PoolId>, slot: u32) -> ZoneId {
+    pub(crate) fn zone_for_node_group_index(&self, spec: &Spec, pool: Option<PoolId>, slot: u32) -> ZoneId {
         let mut zones = self.launch_zones(spec, pool);
         zones.nth(slot as usize % zones.len()).unwrap_or(ZoneId(0))
     }
 
     #[inline]
-    pub(super) fn node_profile(&self, location: NodeLocation) -> Option<&NodeSchedulingProfile> {
+    pub(super) fn scheduling_attributes_of_node(&self, location: NodeLocation) -> Option<&NodeSchedulingProfile> {
         let group = self.node_group(location.pool)?;
         let listed = location.node.and_then(|node| self.initial_node_by_id(location.pool, node));
         let launched = || group.zones.iter().find(|(zone, _)| *zone == location.zone).map(|(_, profile)| profile);
@@ -212,7 +212,7 @@ impl ClusterLayout {
     }
 
     pub(crate) fn node_capacity(&self, spec: &Spec, location: NodeLocation) -> NodeCapacity {
-        self.node_profile(location)
+        self.scheduling_attributes_of_node(location)
             .map_or_else(|| NodeCapacity::of_node_group(spec, location.pool), |profile| profile.capacity)
     }
 
@@ -238,7 +238,7 @@ impl ClusterLayout {
             location.pool.map_or_else(|| self.is_visible_to_scheduler(spec, None), |pool| spec.pools[pool].runs_apps);
         let untainted = location.pool.is_some() || spec.control_plane.schedulable;
         let declared = self
-            .node_profile(location)
+            .scheduling_attributes_of_node(location)
             .and_then(|profile| profile.eligibility_by_class.get(self.workload_layout(app).eligibility_class));
         let declared = declared.copied().unwrap_or(NodeEligibility { selected: true, tolerated: untainted });
         // A node hidden from the scheduler has no real labels, but still needs its network plugin and kube-proxy. So
@@ -264,7 +264,7 @@ impl ClusterLayout {
         let first = self.node_group(pool).map_or(0, |group| group.first_node);
         (0..count).map(move |slot| match self.initial_node_at(pool, slot) {
             Some(node) => NodeLocation { node: Some(NodeId(first + slot)), pool, zone: node.zone },
-            None => NodeLocation { node: None, pool, zone: self.zone_at_position(spec, pool, slot) },
+            None => NodeLocation { node: None, pool, zone: self.zone_for_node_group_index(spec, pool, slot) },
         })
     }
 

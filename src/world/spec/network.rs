@@ -53,13 +53,13 @@ pub(crate) struct Lameduck {
 /// How a client group reaches a workload's pods, other than by TCP connections to its Service's cluster IP.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ClientAddressing {
-    DnsQueries(DnsQueries),
+    DnsQueries(DnsClientSettings),
     Cached(DnsCacheSettings),
 }
 
 /// DNS queries over UDP. A conntrack entry sends all queries from one source port to the same pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct DnsQueries {
+pub(crate) struct DnsClientSettings {
     /// Whether clients keep their UDP sockets. Otherwise each DNS query has a random source port.
     pub(crate) reuses_ports: bool,
     /// Whether a query that a stale conntrack entry misroutes is only delayed, because the resolver sends it again.

@@ -8,11 +8,11 @@ use crate::config::{CatalogEntry, Setting, SettingKind};
 pub(crate) const MAX_DATA_COPIES_OR_VOLUMES: u64 = 1000;
 
 const COPY_COUNT_SETTING_KIND: SettingKind = SettingKind::Count { min: 0, max: MAX_DATA_COPIES_OR_VOLUMES };
-const DURATION_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: MAX_DURATION };
+const DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: MAX_DURATION };
 const OFF_BY_DEFAULT_SETTING_SOURCE: &str =
     "rollproof's choice: a mechanism is simulated only if the scenario asks for it";
 const LONGHORN_SETTINGS_SOURCE: &str = "longhorn-manager types/setting.go";
-const DRAIN_CLEANER_SOURCE: &str = "strimzi drain-cleaner ValidatingWebhook.java";
+const STRIMZI_DRAIN_CLEANER_CITATION: &str = "strimzi drain-cleaner ValidatingWebhook.java";
 
 const fn off_by_default_setting(
     key: &'static str,
@@ -110,7 +110,7 @@ pub(crate) static REPLICATION_SETTINGS_SCHEMA: CatalogEntry = CatalogEntry {
         ),
         off_by_default_setting(
             "client_retry",
-            DURATION_KIND,
+            DURATION_SETTING_KIND,
             "\"0s\"",
             "How long clients in the cluster retry on other members before a request fails. Such clients connect to \
              members directly; with 0s they use the Service.",
@@ -134,7 +134,7 @@ pub(crate) static REPLICATION_SETTINGS_SCHEMA: CatalogEntry = CatalogEntry {
             source: LONGHORN_SETTINGS_SOURCE,
             ..off_by_default_setting(
                 "replace_after",
-                DURATION_KIND,
+                DURATION_SETTING_KIND,
                 "\"10m\"",
                 "For a DaemonSet, how long a failed copy is waited for before it is rebuilt on another node.",
             )
@@ -185,7 +185,7 @@ pub(crate) static EVICTION_WEBHOOK_SCHEMA: CatalogEntry = CatalogEntry {
     details: "",
     settings: &[
         Setting {
-            source: DRAIN_CLEANER_SOURCE,
+            source: STRIMZI_DRAIN_CLEANER_CITATION,
             ..off_by_default_setting(
                 "answer",
                 SettingKind::Choice(&["deny", "retry", "allow"]),
@@ -196,7 +196,7 @@ pub(crate) static EVICTION_WEBHOOK_SCHEMA: CatalogEntry = CatalogEntry {
         },
         off_by_default_setting(
             "moves_every",
-            DURATION_KIND,
+            DURATION_SETTING_KIND,
             "\"0s\"",
             "How often the operator deletes one pod whose eviction was requested, if that is safe; 0s means never.",
         ),
@@ -207,5 +207,5 @@ pub(crate) static EVICTION_WEBHOOK_SCHEMA: CatalogEntry = CatalogEntry {
             "The setting that makes the webhook admit evictions, which advice names.",
         ),
     ],
-    sources: &[DRAIN_CLEANER_SOURCE],
+    sources: &[STRIMZI_DRAIN_CLEANER_CITATION],
 };

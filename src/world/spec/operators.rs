@@ -193,7 +193,7 @@ impl ReplicatedApp {
         self.members.iter().chain(self.voters.iter().filter(|app| !self.members.contains(app))).copied()
     }
 
-    pub(crate) fn pods_service_selects(&self) -> PodsSelectedByService {
+    pub(crate) fn roles_selected_by_service(&self) -> PodsSelectedByService {
         self.leader.as_ref().map_or(PodsSelectedByService::All, |leader| leader.service)
     }
 

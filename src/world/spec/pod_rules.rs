@@ -98,7 +98,7 @@ impl ClusterLayout {
             TopologyKey::Host => None,
             TopologyKey::Zone => Some(location.zone.0),
             TopologyKey::Label(label) => {
-                self.node_profile(location).and_then(|profile| profile.topology_domains[label])
+                self.scheduling_attributes_of_node(location).and_then(|profile| profile.topology_domains[label])
             }
         };
         domain.map(|domain| domain as usize)
@@ -106,7 +106,7 @@ impl ClusterLayout {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct PodCount {
+pub(crate) struct WorkloadPodsOnNode {
     pub(crate) total: u32,
     /// The number of pods excluding terminating ones, which topology spread ignores.
     pub(crate) non_terminating: u32,
@@ -118,7 +118,7 @@ pub(crate) trait ClusterView {
     type Host: Copy;
     fn hosts(&self) -> impl Iterator<Item = Self::Host>;
     fn node_location(&self, host: Self::Host) -> NodeLocation;
-    fn pod_count(&self, app: AppId, host: Self::Host) -> PodCount;
+    fn pod_count(&self, app: AppId, host: Self::Host) -> WorkloadPodsOnNode;
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -211,7 +211,7 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
 
     /// The number of pods on one node that match a scheduling rule. Topology spread excludes terminating pods.
     fn matching_pods_on_node(&self, check: &DomainPodLimit<'_>, host: C::Host) -> u32 {
-        let counted = |pods: PodCount| {
+        let counted = |pods: WorkloadPodsOnNode| {
             if check.conflict == SchedulingConflict::Spread { pods.non_terminating } else { pods.total }
         };
         check.apps.iter().map(|app| counted(self.cluster_view.pod_count(*app, host))).sum()

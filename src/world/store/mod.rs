@@ -54,7 +54,7 @@ pub enum ModifiedObject {
 }
 
 #[derive(Clone, Debug)]
-struct WorkloadInfo {
+struct WorkloadVolumesAndPdbs {
     stateful: bool,
     /// The id of the workload's first volume. The others have consecutive ids.
     first_volume: Option<VolumeId>,
@@ -87,7 +87,7 @@ pub struct Store {
     pod_ordinals_or_nodes: Vec<(PodId, u32)>,
     pods_by_app: IdVec<AppId, Vec<PodId>>,
     pods_by_node: IdVec<NodeId, Vec<PodId>>,
-    workload_infos: IdVec<AppId, WorkloadInfo>,
+    workload_infos: IdVec<AppId, WorkloadVolumesAndPdbs>,
     unhealthy_eviction_policies: IdVec<BudgetId, UnhealthyEviction>,
     /// Eviction rules of the API server version that handles the current request.
     pdb_bypass_rules: evict::PdbBypassRules,
@@ -149,7 +149,12 @@ impl Store {
             let of_zone = workload.volume.filter(|volume| !volume.on_node);
             let count = of_zone.map_or(0, |_| if stateful { workload.replicas } else { 1 });
             let volumes = (0..count).map(|_| store.volumes.push(VolumeObject::default())).min();
-            store.workload_infos.push(WorkloadInfo { stateful, first_volume: volumes, pdbs: budgets, pods_created: 0 });
+            store.workload_infos.push(WorkloadVolumesAndPdbs {
+                stateful,
+                first_volume: volumes,
+                pdbs: budgets,
+                pods_created: 0,
+            });
         }
         for budget in &spec.budgets {
             store.pdbs.create(PdbObject::default(), Revision(1));

@@ -43,7 +43,7 @@ impl Store {
 
     /// Whether a drain evicts the pods of `app` although it is simulated as a DaemonSet. True if an operator manages
     /// their PDBs: in the real cluster, the operator owns those pods, not a DaemonSet.
-    pub(crate) fn drains_evict_daemon_set(&self, app: AppId) -> bool {
+    pub(crate) fn is_daemon_set_evicted_by_drain(&self, app: AppId) -> bool {
         self.layout.operators.pdb_of(app) != OperatorPdbPolicy::None
     }
 
@@ -51,7 +51,7 @@ impl Store {
         self.layout
             .operators
             .replicated_app_of(app)
-            .is_some_and(|it| it.pods_service_selects() != PodsSelectedByService::All)
+            .is_some_and(|it| it.roles_selected_by_service() != PodsSelectedByService::All)
     }
 
     /// Whether the pod has the role that the Service of its workload `app` selects.
@@ -59,7 +59,7 @@ impl Store {
     pub(crate) fn has_role_selected_by_service(&self, app: AppId, pod: PodId) -> bool {
         let Some(application) = self.layout.operators.replicated_app_of(app) else { return true };
         let is_leader = self.replicated_app_status(app).is_some_and(|status| status.leader == Some(pod));
-        match application.pods_service_selects() {
+        match application.roles_selected_by_service() {
             PodsSelectedByService::All => true,
             PodsSelectedByService::Leader => is_leader,
             PodsSelectedByService::Followers => !is_leader,

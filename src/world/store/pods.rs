@@ -15,13 +15,13 @@ use crate::world::ids::{AppId, NodeId, PodId, SetId};
 #[derive(Clone, Debug, Default)]
 pub struct Pods {
     identities: IdVec<PodId, PodIdentity>,
-    slots: SlotPool<PodSlot>,
+    slots: SlotPool<StoredPodState>,
     /// Undo log of earlier pod states, oldest first.
     undo_log: VecDeque<UndoEntry>,
     /// Number of entries dropped from the front of `undo_log`.
     dropped_undo_entries: u32,
     app_by_set: IdVec<SetId, AppId>,
-    apps: IdVec<AppId, WorkloadInfo>,
+    apps: IdVec<AppId, PodTemplateDefaults>,
     /// Deletion requests, each kept until the storage for its pod's full state is freed.
     deletion_requests: SlotPool<DeletionRequest>,
     /// Pods that are Running, Ready and not terminating.
@@ -29,7 +29,7 @@ pub struct Pods {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct WorkloadInfo {
+struct PodTemplateDefaults {
     /// The workload's stable name, which seeds the random samples of its pods.
     name: Name,
     grace_period: Span,
@@ -49,15 +49,15 @@ struct DeletionRequest {
 struct PodIdentity {
     set: SetId,
     ordinal: u32,
-    slot_or_node: PodSlotIndexOrNodeId,
+    slot_or_node: PodStateLocation,
 }
 
 /// The index of a pod's state in `Pods::slots`. Once that state is freed: the pod's node id, plus
 /// `POD_STATE_FREED_BIT`.
 #[derive(Clone, Copy, Debug)]
-struct PodSlotIndexOrNodeId(u32);
+struct PodStateLocation(u32);
 
-/// Flag bit in `PodSlotIndexOrNodeId`: the pod was removed, and the storage for its full state was freed.
+/// Flag bit in `PodStateLocation`: the pod was removed, and the storage for its full state was freed.
 const POD_STATE_FREED_BIT: u32 = 1 << 31;
 
 /// Sentinel node id for an unbound pod.
@@ -65,7 +65,7 @@ const UNBOUND_NODE_ID: u32 = POD_STATE_FREED_BIT - 1;
 
 /// A pod's API state, except for its deletion request, and the revision that wrote it. 32 bytes.
 #[derive(Clone, Copy, Debug)]
-struct PodSlot {
+struct StoredPodState {
     created: Time,
     ready_since: Time,
     /// The pod's node id or, once deletion is requested, an index into `Pods::deletion_requests`.
@@ -110,13 +110,13 @@ struct UndoEntry {
     /// Whether the write that this entry undoes removed the pod. If so, the pod's stored state can be freed when this
     /// entry is dropped from the undo log.
     removed_pod: bool,
-    slot: PodSlot,
+    slot: StoredPodState,
     deletion: Option<DeletionRequest>,
 }
 
 impl Pods {
     pub(super) fn add_workload(&mut self, name: Name, grace: Span) -> AppId {
-        self.apps.push(WorkloadInfo { name, grace_period: grace })
+        self.apps.push(PodTemplateDefaults { name, grace_period: grace })
     }
 
     pub(super) fn add_replica_set(&mut self, app: AppId) -> SetId {
@@ -125,7 +125,7 @@ impl Pods {
 
     /// Adds a pod of `set` that exists from revision `revision`. `ordinal` is its sequence number within the workload.
     pub(super) fn create_pod(&mut self, set: SetId, ordinal: u32, now: Time, revision: Revision) -> PodId {
-        let slot = PodSlot {
+        let slot = StoredPodState {
             created: now,
             ready_since: now,
             node_or_deletion_index: UNBOUND_NODE_ID,
@@ -138,7 +138,7 @@ impl Pods {
         };
         let index = self.slots.put(slot);
         debug_assert!(index < POD_STATE_FREED_BIT, "too many pods: the simulator supports fewer than 2^31 at a time");
-        self.identities.push(PodIdentity { set, ordinal, slot_or_node: PodSlotIndexOrNodeId(index) })
+        self.identities.push(PodIdentity { set, ordinal, slot_or_node: PodStateLocation(index) })
     }
 
     /// Changes a pod at revision `revision`. Its old state stays readable at earlier revisions. The workload,
@@ -219,7 +219,7 @@ impl Pods {
                 self.deletion_requests.free(slot.node_or_deletion_index);
             }
             let node = leaving.map_or(slot.node_or_deletion_index, |leaving| leaving.node);
-            self.identities[pod].slot_or_node = PodSlotIndexOrNodeId(POD_STATE_FREED_BIT | node);
+            self.identities[pod].slot_or_node = PodStateLocation(POD_STATE_FREED_BIT | node);
             self.slots.free(index);
         }
     }
@@ -293,7 +293,7 @@ impl Pods {
 
     #[inline(always)]
     fn slot_index(&self, pod: PodId) -> Option<u32> {
-        let PodSlotIndexOrNodeId(index) = self.identities[pod].slot_or_node;
+        let PodStateLocation(index) = self.identities[pod].slot_or_node;
         (index & POD_STATE_FREED_BIT == 0).then_some(index)
     }
 
@@ -318,7 +318,7 @@ impl Pods {
     }
 
     #[inline(always)]
-    fn build_pod_object(&self, pod: PodId, slot: &PodSlot, deletion: Option<DeletionRequest>) -> PodObject {
+    fn build_pod_object(&self, pod: PodId, slot: &StoredPodState, deletion: Option<DeletionRequest>) -> PodObject {
         let kin = self.identities[pod];
         let app = self.app_by_set[kin.set];
         let node = deletion.map_or(slot.node_or_deletion_index, |deletion| deletion.node);
@@ -340,7 +340,7 @@ impl Pods {
     /// Reconstructs a removed pod whose full state is no longer stored. Its timestamps are unknown and set to zero.
     #[cold]
     fn freed_pod_object(&self, pod: PodId) -> PodObject {
-        let PodIdentity { set, ordinal, slot_or_node: PodSlotIndexOrNodeId(index) } = self.identities[pod];
+        let PodIdentity { set, ordinal, slot_or_node: PodStateLocation(index) } = self.identities[pod];
         let node = index & !POD_STATE_FREED_BIT;
         PodObject {
             app: self.app_by_set[set],
@@ -371,7 +371,7 @@ mod tests {
 
     #[test]
     fn pod_storage_has_its_documented_size() {
-        assert_eq!((size_of::<PodIdentity>(), size_of::<PodSlot>()), (12, 32));
+        assert_eq!((size_of::<PodIdentity>(), size_of::<StoredPodState>()), (12, 32));
     }
 
     #[test]

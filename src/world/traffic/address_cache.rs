@@ -45,14 +45,14 @@ struct CachedAddresses {
 
 /// A client's view of the workload to which it sends requests.
 #[derive(Clone, Copy)]
-struct CalledWorkloadView<'t, 'c> {
+struct HeadlessServiceView<'t, 'c> {
     app: AppId,
     node: NodeId,
     backends: &'t Backends,
     ctx: &'t Ctx<'c>,
 }
 
-impl CalledWorkloadView<'_, '_> {
+impl HeadlessServiceView<'_, '_> {
     /// The pods that DNS lists for the headless Service, in order of creation.
     fn ready_pods(&self) -> impl Iterator<Item = PodId> {
         let store = self.ctx.store;
@@ -60,7 +60,7 @@ impl CalledWorkloadView<'_, '_> {
     }
 
     /// Whether the client has a connection to the pod. A pod that stops answering does not close an open connection.
-    fn is_connected(&self, pod: PodId, was_connected: bool) -> bool {
+    fn client_is_connected_to(&self, pod: PodId, was_connected: bool) -> bool {
         match self.backends.connect_response(Some(self.node), pod) {
             ConnectResponse::Accept => !self.backends.is_announcing_shutdown(pod),
             ConnectResponse::Refuse => false,
@@ -83,7 +83,7 @@ impl AddressCaches {
         backends: &Backends,
         ctx: &Ctx<'_>,
     ) {
-        let (spec, target) = (self.spec, CalledWorkloadView { app, node, backends, ctx });
+        let (spec, target) = (self.spec, HeadlessServiceView { app, node, backends, ctx });
         let cache = self.clients.entry(client.location).or_insert_with(|| {
             let mut cache = CachedAddresses {
                 connected_by_pod: BTreeMap::new(),
@@ -105,7 +105,7 @@ impl AddressCaches {
             cache
         });
         for (pod, is_connected) in &mut cache.connected_by_pod {
-            *is_connected = target.is_connected(*pod, *is_connected);
+            *is_connected = target.client_is_connected_to(*pod, *is_connected);
         }
         cache.schedule_lookup_if_needed(spec, target);
         if cache.next_lookup_at.is_some_and(|due| due <= ctx.now) {
@@ -126,9 +126,10 @@ impl AddressCaches {
 
 impl CachedAddresses {
     /// Sets the time of the next DNS lookup if the cached pod addresses call for one.
-    fn schedule_lookup_if_needed(&mut self, spec: DnsCacheSettings, target: CalledWorkloadView<'_, '_>) {
+    fn schedule_lookup_if_needed(&mut self, spec: DnsCacheSettings, target: HeadlessServiceView<'_, '_>) {
         let now = target.ctx.now;
-        let is_lost = |(pod, is_connected): (&PodId, &bool)| !is_connected || !target.is_connected(*pod, false);
+        let is_lost =
+            |(pod, is_connected): (&PodId, &bool)| !is_connected || !target.client_is_connected_to(*pod, false);
         self.next_lookup_at = self.next_lookup_at.or_else(|| match spec.refresh {
             DnsCacheRefresh::OnDisconnect => {
                 self.connected_by_pod.iter().any(is_lost).then(|| self.earliest_lookup_at.max(now))
@@ -140,19 +141,20 @@ impl CachedAddresses {
 
     /// Replaces the cached pod addresses. A DNS lookup that fails or finds no pod keeps them, and is repeated after a
     /// back-off.
-    fn look_up_in_dns(&mut self, spec: DnsCacheSettings, target: CalledWorkloadView<'_, '_>) {
+    fn look_up_in_dns(&mut self, spec: DnsCacheSettings, target: HeadlessServiceView<'_, '_>) {
         let now = target.ctx.now;
         if target.backends.is_name_unresolvable(target.app) || target.ready_pods().next().is_none() {
             self.next_lookup_at = Some(now + self.backoff);
             self.backoff = (self.backoff * DNS_BACKOFF_MULTIPLIER_TENTHS / 10).min(MAX_DNS_BACKOFF);
             return;
         }
-        let connection = |pod: PodId| (pod, target.is_connected(pod, self.connected_by_pod.get(&pod) == Some(&true)));
+        let connection =
+            |pod: PodId| (pod, target.client_is_connected_to(pod, self.connected_by_pod.get(&pod) == Some(&true)));
         self.connected_by_pod = target.ready_pods().map(connection).collect();
         (self.earliest_lookup_at, self.next_lookup_at, self.backoff) = (now + spec.interval, None, INITIAL_DNS_BACKOFF);
     }
 
-    fn connect_outcomes(&self, spec: DnsCacheSettings, target: CalledWorkloadView<'_, '_>) -> ConnectOutcomes {
+    fn connect_outcomes(&self, spec: DnsCacheSettings, target: HeadlessServiceView<'_, '_>) -> ConnectOutcomes {
         let is_used = |(_, is_connected): &(&PodId, &bool)| spec.refresh == DnsCacheRefresh::Periodic || **is_connected;
         let count = self.connected_by_pod.iter().filter(is_used).count();
         if count == 0 {

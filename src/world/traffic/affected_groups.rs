@@ -5,7 +5,7 @@ use super::batches::InFlightRequestBatch;
 use super::endpoint_history::EndpointPeriods;
 use super::groups::ClientGroup;
 use super::mode::RequestMode;
-use super::request_shares::TrafficSplit;
+use super::request_shares::RequestDistribution;
 use super::target_classes::LbEntryTarget;
 use crate::base::{IdSet, Time};
 use crate::world::ids::{AppId, NodeId, PodId};
@@ -16,7 +16,7 @@ impl ClientGroup {
     /// Whether a change to the pod can affect these clients: they use DNS, can reach it, or recently sent to it.
     pub(super) fn is_affected_by_pod(&self, pod: PodId) -> bool {
         let periods = self.endpoint_periods_of(pod);
-        self.in_flight_intervals.iter().any(|past| self.interval_has_requests_to(past, pod, &periods))
+        self.in_flight_intervals.iter().any(|past| self.batch_has_requests_to(past, pod, &periods))
             || self.can_reach_pod(pod)
             || self.addressing.is_some()
     }
@@ -29,7 +29,7 @@ impl ClientGroup {
         is_plain
             && on_nodes
             && self.addressing.is_none()
-            && self.outcome_totals.is_unchanged_by_requests()
+            && self.outcome_totals.requests_change_no_client_state()
             && self.counted_until > Time::ZERO
             && !self.outcome_totals_changed
     }
@@ -57,15 +57,15 @@ impl ClientGroup {
     }
     /// Whether any request of the batch went to or through the pod. A batch that passed no proxy pod and no load
     /// balancer node lists its pods in sorted order, which allows a binary search.
-    fn interval_has_requests_to(&self, interval: &InFlightRequestBatch, pod: PodId, periods: &EndpointPeriods) -> bool {
+    fn batch_has_requests_to(&self, interval: &InFlightRequestBatch, pod: PodId, periods: &EndpointPeriods) -> bool {
         match &interval.shares {
-            TrafficSplit::PerPod(shares) => {
+            RequestDistribution::PerPod(shares) => {
                 match self.proxy_tier.is_none() && shares.last().is_some_and(|it| it.via == LbEntryTarget::Direct) {
                     true => shares.binary_search_by_key(&pod, |share| share.pod).is_ok(),
                     false => shares.iter().any(|share| share.goes_to_or_via_pod(pod)),
                 }
             }
-            TrafficSplit::Even(_) => interval.request_fraction_at_pod(pod, periods) > 0.0,
+            RequestDistribution::Even(_) => interval.request_fraction_at_pod(pod, periods) > 0.0,
         }
     }
     /// Whether a change to a node's power or network link can affect this client group's requests. `pods` are the pods

@@ -18,7 +18,7 @@ use crate::world::tables::serving::Serving;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Backends {
     pub(super) pods: IdVec<PodId, PodProcess>,
-    serving_profiles: IdVec<SetId, ServingProfile>,
+    serving_profiles: IdVec<SetId, ReplicaSetServingBehaviour>,
     nodes: IdVec<NodeId, NodeState>,
     nodes_by_pool: IdVec<PoolId, IdSet<NodeId>>,
     connected_nodes: IdSet<NodeId>,
@@ -105,7 +105,7 @@ impl PodProcess {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct ServingProfile {
+pub(super) struct ReplicaSetServingBehaviour {
     pub(super) app: AppId,
     pub(super) error_fraction: f64,
     /// Multiplier on the workload's service time; 1 is normal.
@@ -113,12 +113,12 @@ pub(super) struct ServingProfile {
     pub(super) never_listens: bool,
 }
 
-impl ServingProfile {
-    fn for_replica_set(set: SetId, ctx: &Ctx<'_>) -> ServingProfile {
+impl ReplicaSetServingBehaviour {
+    fn for_replica_set(set: SetId, ctx: &Ctx<'_>) -> ReplicaSetServingBehaviour {
         let object = ctx.store.sets().now(set);
         let app = &ctx.spec.apps[object.app];
         let flaw = if object.template > 0 { app.flaw } else { TemplateDefects::NONE };
-        ServingProfile {
+        ReplicaSetServingBehaviour {
             app: object.app,
             error_fraction: flaw.errors.as_f64(),
             slowdown_factor: flaw.slower.max(1),
@@ -231,16 +231,16 @@ impl Backends {
     fn track_replica_set(&mut self, set: SetId, ctx: &Ctx<'_>) {
         while self.serving_profiles.len() <= set.index() {
             self.serving_profiles
-                .push(ServingProfile::for_replica_set(SetId::from_index(self.serving_profiles.len()), ctx));
+                .push(ReplicaSetServingBehaviour::for_replica_set(SetId::from_index(self.serving_profiles.len()), ctx));
         }
         self.may_return_errors |= self.serving_profiles[set].error_fraction > 0.0;
         self.has_slow_replica_set |= self.serving_profiles[set].slowdown_factor > 1;
     }
-    pub(super) fn serving_profile(&self, pod: PodId) -> ServingProfile {
+    pub(super) fn serving_behaviour_of(&self, pod: PodId) -> ReplicaSetServingBehaviour {
         self.serving_profiles[self.pods[pod].set]
     }
     pub(super) fn workload_of(&self, pod: PodId) -> AppId {
-        self.serving_profile(pod).app
+        self.serving_behaviour_of(pod).app
     }
     pub(super) fn set_serving(&mut self, pod: PodId, serving: Serving) {
         let app = self.workload_of(pod);

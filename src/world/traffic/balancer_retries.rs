@@ -6,7 +6,7 @@
 use super::connect_outcomes::{ConnectFailureOdds, ConnectOutcomes};
 use super::groups::ClientGroup;
 use super::in_flight_outcome::InFlightOutcome;
-use super::time_at_risk::LossRisk;
+use super::time_at_risk::PodAndLossCause;
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::fact::LossCause;
 use crate::world::spec::{ClientPlacement, Connections};
@@ -14,7 +14,7 @@ use crate::world::spec::{ClientPlacement, Connections};
 impl ConnectFailureOdds {
     /// Computes the probabilities that a connection to one load balancer target is refused and that it times out. Both
     /// arguments are fractions of all connections: those that fail at the target, and those that are sent to it.
-    pub(super) fn from_losses(loss_fractions: &[(LossRisk, f64)], target_fraction: f64) -> ConnectFailureOdds {
+    pub(super) fn from_losses(loss_fractions: &[(PodAndLossCause, f64)], target_fraction: f64) -> ConnectFailureOdds {
         let part = |silent: bool| {
             let loss_fractions =
                 loss_fractions.iter().filter(|((_, loss), _)| (*loss == LossCause::BlackHole) == silent);
@@ -82,7 +82,11 @@ impl BalancerRetryProbabilities {
 
 /// Returns the probabilities that a connection is finally refused and that it times out. The load balancer tries up to
 /// `tries` distinct targets in random order, and the client can wait through `max_timeouts` connect timeouts.
-fn loss_probabilities(targets: &[(ConnectFailureOdds, usize)], tries: u32, max_timeouts: u64) -> (f64, f64) {
+fn refusal_and_timeout_probabilities(
+    targets: &[(ConnectFailureOdds, usize)],
+    tries: u32,
+    max_timeouts: u64,
+) -> (f64, f64) {
     let tries = (tries as usize).min(targets.iter().map(|(_, count)| count).sum());
     let patience = max_timeouts.min(tries as u64) as usize;
     let columns = patience + 2;
@@ -115,12 +119,12 @@ impl ConnectOutcomes {
         if self.failures.is_empty() {
             return;
         }
-        let is_silent = |((_, loss), _): &(LossRisk, f64)| *loss == LossCause::BlackHole;
+        let is_silent = |((_, loss), _): &(PodAndLossCause, f64)| *loss == LossCause::BlackHole;
         let sum = |silent: bool| {
             self.failures.iter().filter(|bad| is_silent(bad) == silent).map(|(_, part)| part).sum::<f64>()
         };
         let (refused_once, silenced_once) = (sum(false), sum(true));
-        let (refused, silenced) = loss_probabilities(targets, tries, max_timeouts);
+        let (refused, silenced) = refusal_and_timeout_probabilities(targets, tries, max_timeouts);
         let of = |now: f64, once: f64| if once > 0.0 { now / once } else { 0.0 };
         let (refused_left, silenced_left) = (of(refused, refused_once), of(silenced, silenced_once));
         for bad in &mut self.failures {
@@ -162,10 +166,10 @@ mod tests {
     const REFUSING_TARGET: ConnectFailureOdds = ConnectFailureOdds { refused: 1.0, timed_out: 0.0 };
     const UNRESPONSIVE_TARGET: ConnectFailureOdds = ConnectFailureOdds { refused: 0.0, timed_out: 1.0 };
 
-    fn loss_probabilities(targets: &[ConnectFailureOdds], tries: u32, max_timeouts: u64) -> (f64, f64) {
+    fn refusal_and_timeout_probabilities(targets: &[ConnectFailureOdds], tries: u32, max_timeouts: u64) -> (f64, f64) {
         let mut distinct = Vec::new();
         targets.iter().for_each(|fails| fails.add_to_target_counts(&mut distinct, 1));
-        super::loss_probabilities(&distinct, tries, max_timeouts)
+        super::refusal_and_timeout_probabilities(&distinct, tries, max_timeouts)
     }
 
     /// Enumerates every order in which the load balancer can try the targets.
@@ -201,15 +205,21 @@ mod tests {
     #[track_caller]
     fn assert_loss_chances(targets: &[ConnectFailureOdds], tries: u32, max_timeouts: u64, expected: (f64, f64)) {
         let (refused, silenced) = expected;
-        let (was_refused, was_silenced) = loss_probabilities(targets, tries, max_timeouts);
+        let (was_refused, was_silenced) = refusal_and_timeout_probabilities(targets, tries, max_timeouts);
         let near = |one: f64, other: f64| (one - other).abs() < 1e-12;
         assert!(near(was_refused, refused) && near(was_silenced, silenced), "{was_refused} {was_silenced}");
     }
 
     #[test]
     fn one_bad_target_loses_nothing_if_the_load_balancer_retries() {
-        assert_eq!(loss_probabilities(&[HEALTHY_TARGET, REFUSING_TARGET, HEALTHY_TARGET], 2, 0), (0.0, 0.0));
-        assert_eq!(loss_probabilities(&[HEALTHY_TARGET, UNRESPONSIVE_TARGET, HEALTHY_TARGET], 2, 1), (0.0, 0.0));
+        assert_eq!(
+            refusal_and_timeout_probabilities(&[HEALTHY_TARGET, REFUSING_TARGET, HEALTHY_TARGET], 2, 0),
+            (0.0, 0.0)
+        );
+        assert_eq!(
+            refusal_and_timeout_probabilities(&[HEALTHY_TARGET, UNRESPONSIVE_TARGET, HEALTHY_TARGET], 2, 1),
+            (0.0, 0.0)
+        );
         assert_loss_chances(&[HEALTHY_TARGET, REFUSING_TARGET, HEALTHY_TARGET], 1, 0, (1.0 / 3.0, 0.0));
     }
 

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use super::request_shares::TrafficSplit;
+use super::request_shares::RequestDistribution;
 use super::target_classes::ForwardingClassSnapshot;
-use super::time_at_risk::LossRisk;
+use super::time_at_risk::PodAndLossCause;
 use crate::base::Time;
 use crate::engine::Draw;
 
@@ -28,7 +28,7 @@ pub(super) struct RequestBatch {
 pub(super) struct InFlightRequestBatch {
     pub(super) requests: RequestBatch,
     /// How the requests of this time interval were distributed over pods.
-    pub(super) shares: TrafficSplit,
+    pub(super) shares: RequestDistribution,
     /// The load balancer's target nodes, grouped by the pods that they forwarded to. `shares` refers to these groups.
     pub(super) target_classes: Option<Arc<[ForwardingClassSnapshot]>>,
     pub(super) client_count: usize,
@@ -39,12 +39,12 @@ pub(super) struct InFlightRequestBatch {
 /// Samples how many of `count` requests fail for each cause, as `(cause, count, expected count)`. If `all_fail`, the
 /// last cause takes all remaining requests, so that rounding cannot let one succeed.
 pub(super) fn sample_losses_by_cause(
-    probabilities: &[(LossRisk, f64)],
+    probabilities: &[(PodAndLossCause, f64)],
     count: u64,
     expected_count: f64,
     all_fail: bool,
     draw: &mut Draw,
-) -> Vec<(LossRisk, u64, f64)> {
+) -> Vec<(PodAndLossCause, u64, f64)> {
     let (mut left, mut probability_left) = (count, 1.0);
     let losses = probabilities.iter().enumerate().map(|(index, &(cause, probability))| {
         let takes_rest = all_fail && index + 1 == probabilities.len();

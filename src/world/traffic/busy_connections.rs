@@ -14,7 +14,7 @@ const CONNECTION_IDLE_TIMEOUT: Span = Span::secs(90);
 /// At or above this mean number of busy connections, a normal approximation replaces the table of exact probabilities.
 const MIN_BUSY_MEAN_FOR_NORMAL_APPROX: f64 = 64.0;
 /// Maximum number of earlier requests modeled as Bernoulli trials. Beyond it, the Poisson distribution is used.
-const MAX_REQUESTS_MODELED_EXACTLY: usize = 4096;
+const MAX_BERNOULLI_TRIALS: usize = 4096;
 const NEGLIGIBLE_PROBABILITY: f64 = 1e-12;
 
 /// The distribution of the number of busy connections that a new request finds, excluding its own.
@@ -88,7 +88,7 @@ impl BusyConnectionDistribution {
     /// A request needs the kth connection if it finds at least k - 1 busy, and busy connections share the load equally.
     /// This is close to Erlang's loss formula: with one busy connection on average, the first four connections carry
     /// 0.50, 0.32, 0.13 and 0.04 of the requests, against Erlang's 0.50, 0.30, 0.14 and 0.05.
-    pub(super) fn request_share_of_recent_connections(&self, connection_count: u64) -> f64 {
+    pub(super) fn fraction_on_most_recent_connections(&self, connection_count: u64) -> f64 {
         match &self.tail_probabilities {
             BusyTailProbabilities::Table { prefix_sums: sums, .. } => {
                 let all = sums.last().copied().unwrap_or(1.0);
@@ -107,17 +107,17 @@ impl BusyConnectionDistribution {
     /// Samples the steady-state connection pool size, which is the peak number of busy connections within the idle
     /// timeout. `uniform` is a uniform sample in [0, 1).
     pub(super) fn sample_pool_size(&self, uniform: f64) -> u64 {
-        bisect(1, self.upper_bound(), |count| self.peak_busy_connections_cdf(count) < uniform)
+        bisect(1, self.max_busy_connections(), |count| self.peak_busy_connections_cdf(count) < uniform)
     }
     /// Returns the probability that at most `connection_count` connections were busy at once within the idle timeout.
     pub(super) fn peak_busy_connections_cdf(&self, connection_count: u64) -> f64 {
         libm::exp(-self.requests_per_idle_timeout * self.new_connection_fraction(connection_count))
     }
     /// Returns the time that a client takes to send `requests` requests, as a fraction of the idle timeout.
-    pub(super) fn send_time_as_idle_timeout_fraction(&self, requests: f64) -> f64 {
+    pub(super) fn idle_timeouts_needed_to_send(&self, requests: f64) -> f64 {
         if self.requests_per_idle_timeout > 0.0 { requests / self.requests_per_idle_timeout } else { 1.0 }
     }
-    fn upper_bound(&self) -> u64 {
+    fn max_busy_connections(&self) -> u64 {
         match &self.tail_probabilities {
             BusyTailProbabilities::Table { tails, .. } => tails.len().max(1) as u64,
             BusyTailProbabilities::Normal { mean, std_dev } => (mean + 8.0 * std_dev) as u64 + 2,
@@ -126,7 +126,7 @@ impl BusyConnectionDistribution {
 }
 
 /// With evenly spaced arrivals: for each earlier request, the probability that one given client sent it and is still
-/// waiting for it. `None` if more than `MAX_REQUESTS_MODELED_EXACTLY` requests can be in flight at once.
+/// waiting for it. `None` if more than `MAX_BERNOULLI_TRIALS` requests can be in flight at once.
 fn earlier_request_in_flight_odds(
     arrival_gap: Span,
     client_fraction: f64,
@@ -135,7 +135,7 @@ fn earlier_request_in_flight_odds(
 ) -> Option<Vec<f64>> {
     let reach = (time.max_time_in_flight() + delay).as_nanos();
     let last = reach.checked_div(arrival_gap.as_nanos())?;
-    let last = usize::try_from(last).ok().filter(|last| *last <= MAX_REQUESTS_MODELED_EXACTLY)?;
+    let last = usize::try_from(last).ok().filter(|last| *last <= MAX_BERNOULLI_TRIALS)?;
     let held = |index: usize| {
         let age = arrival_gap * index as u64;
         client_fraction * if age < delay { 1.0 } else { time.fraction_in_flight_beyond(age - delay) }
@@ -215,14 +215,14 @@ mod tests {
     fn evenly_spaced_requests_that_slightly_overlap_alternate_on_two_connections() {
         let busy = busy_distribution(Arrivals::Constant, 200, 1, Dist::Fixed(Span::millis(5)));
         assert_eq!([0, 1, 2].map(|open| busy.new_connection_fraction(open)), [1.0, 1.0, 0.0]);
-        assert_eq!([1, 2].map(|count| busy.request_share_of_recent_connections(count)), [0.5, 1.0]);
+        assert_eq!([1, 2].map(|count| busy.fraction_on_most_recent_connections(count)), [0.5, 1.0]);
         assert_eq!(busy.sample_pool_size(0.999), 2);
     }
 
     #[test]
     fn evenly_spaced_requests_that_never_overlap_use_one_connection() {
         let busy = busy_distribution(Arrivals::Constant, 190, 1, Dist::Fixed(Span::millis(5)));
-        assert_eq!((busy.new_connection_fraction(1), busy.request_share_of_recent_connections(1)), (0.0, 1.0));
+        assert_eq!((busy.new_connection_fraction(1), busy.fraction_on_most_recent_connections(1)), (0.0, 1.0));
         assert_eq!(busy.sample_pool_size(0.999), 1);
     }
 
@@ -233,7 +233,7 @@ mod tests {
         assert!((law.new_connection_fraction(1) - (1.0 - libm::exp(-1.0))).abs() < 1e-9);
         // Erlang's loss formula gives the fraction of requests that find 1, 2 or 3 connections all busy, at 1 erlang.
         for (connections, overflow) in [(1, 0.5), (2, 0.2), (3, 0.0625)] {
-            let carried = law.request_share_of_recent_connections(connections);
+            let carried = law.fraction_on_most_recent_connections(connections);
             assert!((1.0 - carried - overflow).abs() < 0.025, "{connections}: {carried}");
         }
         assert!((5..=10).contains(&law.sample_pool_size(0.5)));
@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn the_exact_busy_distribution_matches_the_normal_approximation_at_the_switch_point() {
+    fn the_normal_approximation_matches_the_exact_distribution_at_60_busy_connections() {
         let (mean, requests_per_idle_timeout) = (60.0, 1e4);
         let with_tails =
             |tail_probabilities| BusyConnectionDistribution { tail_probabilities, requests_per_idle_timeout };
@@ -260,7 +260,7 @@ mod tests {
         for open in (40..90).step_by(5) {
             let [exact, approximate] = [&table, &normal].map(|busy| busy.new_connection_fraction(open));
             assert!((exact - approximate).abs() < 0.02, "{open}");
-            let [exact, approximate] = [&table, &normal].map(|busy| busy.request_share_of_recent_connections(open));
+            let [exact, approximate] = [&table, &normal].map(|busy| busy.fraction_on_most_recent_connections(open));
             assert!((exact - approximate).abs() < 0.01, "{open}");
         }
         assert!(table.sample_pool_size(0.5).abs_diff(normal.sample_pool_size(0.5)) <= 6);

@@ -9,9 +9,9 @@ use super::connect_outcomes::ConnectOutcomes;
 use super::connections::ConnectionPool;
 use super::conntrack::StaleConntrack;
 use super::mode::RequestMode;
-use super::request_shares::PackedRequestShare;
+use super::request_shares::PackedPodRequestFraction;
 use super::target_classes::LbEntryTarget;
-use super::time_at_risk::{LossRisk, loss_risk_sort_key};
+use super::time_at_risk::{PodAndLossCause, pod_and_loss_cause_sort_key};
 use crate::base::{Name, Time};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::fact::LossCause;
@@ -75,13 +75,13 @@ impl Client {
         backends: &Backends,
     ) -> Cow<'_, ConnectOutcomes> {
         let Some(node) = self.location.node() else { return Cow::Borrowed(&self.connect_outcomes) };
-        let misrouted = self.stale_conntrack.hit_fractions(from, to);
+        let misrouted = self.stale_conntrack.misrouted_fraction_by_pod(from, to);
         match misrouted.is_empty() {
             true => Cow::Borrowed(&self.connect_outcomes),
             false => Cow::Owned(self.connect_outcomes.with_stale_conntrack(&misrouted, node, backends)),
         }
     }
-    pub(super) fn record_stale_conntrack(&mut self, batch: &RequestBatch, attempts: f64) {
+    pub(super) fn record_black_holed_connect_attempts(&mut self, batch: &RequestBatch, attempts: f64) {
         let seconds = batch.to.since(batch.from).as_secs_f64();
         if self.location.node().is_none() || seconds <= 0.0 {
             return;
@@ -94,10 +94,10 @@ impl Client {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct ClientRequestOutcomes {
     /// The distribution of the client's answered requests over pods, sorted.
-    pub(super) request_shares: Vec<PackedRequestShare>,
+    pub(super) request_shares: Vec<PackedPodRequestFraction>,
     /// The failure probabilities of the client's new connections. Empty if they change with each request or over time.
-    pub(super) failures: Vec<(LossRisk, f64)>,
-    pub(super) risks: Vec<LossRisk>,
+    pub(super) failures: Vec<(PodAndLossCause, f64)>,
+    pub(super) risks: Vec<PodAndLossCause>,
     pub(super) all_requests_fail: bool,
     pub(super) can_connect: bool,
     /// Whether the client's chance of losing a request changes with each request or over time, so that it cannot be
@@ -117,7 +117,7 @@ impl ClientRequestOutcomes {
         now: Time,
         backends: &Backends,
     ) -> ClientRequestOutcomes {
-        let is_black_hole = |((pod, loss), _): &(LossRisk, f64)| pod.is_some() && *loss == LossCause::BlackHole;
+        let is_black_hole = |((pod, loss), _): &(PodAndLossCause, f64)| pod.is_some() && *loss == LossCause::BlackHole;
         let from_node = client.location.node().is_some();
         let has_stale = !client.stale_conntrack.is_empty();
         let creates_stale = from_node && client.connect_outcomes.failures.iter().any(is_black_hole);
@@ -128,9 +128,9 @@ impl ClientRequestOutcomes {
         let refills = pool_changes && cannot_fail;
         let odds_change = has_stale || creates_stale || pool_changes && !cannot_fail;
         ClientRequestOutcomes {
-            request_shares: request_shares_by_pod(client, backends),
+            request_shares: request_fractions_by_pod(client, backends),
             failures: if odds_change || cannot_fail { Vec::new() } else { client.connect_outcomes.failures.clone() },
-            risks: client_loss_risks(client, streams, idempotent, now, backends),
+            risks: possible_loss_causes_of_client(client, streams, idempotent, now, backends),
             all_requests_fail: client.connect_outcomes.successes.is_empty()
                 && !client.pool.has_live_connection(backends),
             can_connect: !client.connect_outcomes.successes.is_empty(),
@@ -140,32 +140,36 @@ impl ClientRequestOutcomes {
     }
 }
 
-fn request_shares_by_pod(client: &Client, backends: &Backends) -> Vec<PackedRequestShare> {
+fn request_fractions_by_pod(client: &Client, backends: &Backends) -> Vec<PackedPodRequestFraction> {
     let target = |via: Option<NodeId>| {
         via.filter(|_| client.location == ClientLocation::Outside).map_or(LbEntryTarget::Direct, LbEntryTarget::Node)
     };
     let new_fraction = client.pool.new_connection_fraction();
     let new = if new_fraction > 0.0 { client.connect_outcomes.successes.len() } else { 0 };
-    let mut shares: Vec<PackedRequestShare> = Vec::with_capacity(new + client.pool.open.len());
+    let mut shares: Vec<PackedPodRequestFraction> = Vec::with_capacity(new + client.pool.open.len());
     if new_fraction > 0.0 {
-        for (via, paths) in client.connect_outcomes.successes_by_entry_target() {
-            shares.extend(paths.iter().map(|(path, part)| PackedRequestShare::new(via, path.pod, part * new_fraction)));
+        for (via, paths) in client.connect_outcomes.successes_by_lb_target() {
+            shares.extend(
+                paths.iter().map(|(path, part)| PackedPodRequestFraction::new(via, path.pod, part * new_fraction)),
+            );
         }
     }
     let answered = client.pool.request_fractions().filter(|(open, _)| open.health(backends).answers_next_request());
-    answered.for_each(|(open, part)| shares.push(PackedRequestShare::new(target(open.path.via), open.path.pod, part)));
+    answered.for_each(|(open, part)| {
+        shares.push(PackedPodRequestFraction::new(target(open.path.via), open.path.pod, part))
+    });
     shares.sort_unstable();
     shares
 }
 
 /// Returns the ways in which a client's request, stream or next connection attempt can be lost.
-fn client_loss_risks(
+fn possible_loss_causes_of_client(
     client: &Client,
     streams: bool,
     idempotent: bool,
     now: Time,
     backends: &Backends,
-) -> Vec<LossRisk> {
+) -> Vec<PodAndLossCause> {
     let mut risks = Vec::new();
     // A long-lived stream that fails to connect tries another pod, so it is lost only if no pod is reachable.
     if !streams || client.connect_outcomes.successes.is_empty() {
@@ -177,12 +181,12 @@ fn client_loss_risks(
     if streams || risks.is_empty() && client.stale_conntrack.is_empty() {
         return risks;
     }
-    for pod in client.stale_conntrack.misroute_targets(now) {
+    for pod in client.stale_conntrack.pods_receiving_misrouted_connects(now) {
         let loss = backends.connect_response(client.location.node(), pod).loss_cause();
         risks.extend(loss.map(|loss| (Some(pod), loss)));
     }
     // The stable sort is the faster one here, because the list consists of runs that are already sorted.
-    risks.sort_by_key(loss_risk_sort_key);
+    risks.sort_by_key(pod_and_loss_cause_sort_key);
     risks.dedup();
     risks
 }

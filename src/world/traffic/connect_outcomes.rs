@@ -7,7 +7,7 @@ use super::backends::{Backends, ConnectResponse};
 use super::numeric::sum_adjacent_duplicates;
 use super::routing_tables::RoutingTables;
 use super::target_classes::{ForwardingClassSnapshot, LbEntryTarget, LbNodeForwarding};
-use super::time_at_risk::{LossRisk, loss_risk_sort_key};
+use super::time_at_risk::{PodAndLossCause, pod_and_loss_cause_sort_key};
 use crate::base::Span;
 use crate::world::ids::{AppId, NodeId, PodId, SetId};
 use crate::world::messages::effects::Ctx;
@@ -43,7 +43,7 @@ pub(super) struct ConnectOutcomes {
     /// Paths on which the connection succeeds, with their probabilities.
     pub(super) successes: Vec<(ConnectionPath, f64)>,
     /// Ways in which the connection fails, with their probabilities.
-    pub(super) failures: Vec<(LossRisk, f64)>,
+    pub(super) failures: Vec<(PodAndLossCause, f64)>,
     /// Whether some pod fails connections but is missing from `failures`, because load balancer retries always succeed.
     pub(super) retries_hide_failures: bool,
     /// Set for load balancer traffic: the workload, and its target nodes grouped into classes that forward alike.
@@ -52,7 +52,7 @@ pub(super) struct ConnectOutcomes {
 }
 
 impl ConnectOutcomes {
-    pub(super) fn always_failing(risk: LossRisk) -> ConnectOutcomes {
+    pub(super) fn always_failing(risk: PodAndLossCause) -> ConnectOutcomes {
         ConnectOutcomes { failures: vec![(risk, 1.0)], ..ConnectOutcomes::default() }
     }
     /// Computes the outcome probabilities for a client that connects through a node's kube-proxy rules.
@@ -140,11 +140,11 @@ impl ConnectOutcomes {
         outcomes
     }
     /// Returns the load balancer's target nodes, grouped by the pods that they forward to. `None` without such nodes.
-    pub(super) fn forwarding_classes(&self) -> Option<Arc<[ForwardingClassSnapshot]>> {
+    pub(super) fn lb_target_node_groups(&self) -> Option<Arc<[ForwardingClassSnapshot]>> {
         self.target_classes.as_ref().map(|(_, classes)| classes.clone())
     }
     /// Groups the successful connection paths by the load balancer target nodes, if any, through which they go.
-    pub(super) fn successes_by_entry_target(&self) -> impl Iterator<Item = (LbEntryTarget, &[(ConnectionPath, f64)])> {
+    pub(super) fn successes_by_lb_target(&self) -> impl Iterator<Item = (LbEntryTarget, &[(ConnectionPath, f64)])> {
         let classes = self.target_classes.as_ref().map_or(&[][..], |(_, classes)| classes);
         let direct = &self.successes[..classes.first().map_or(self.successes.len(), |class| class.paths.start)];
         let classed =
@@ -176,7 +176,7 @@ impl ConnectOutcomes {
         })
     }
     /// Makes each fraction of connections in `failures` fail, and scales down the other outcomes to keep a sum of 1.
-    pub(super) fn inject_failures(&mut self, failures: impl Iterator<Item = (LossRisk, f64)> + Clone) {
+    pub(super) fn inject_failures(&mut self, failures: impl Iterator<Item = (PodAndLossCause, f64)> + Clone) {
         let diverted: f64 = failures.clone().map(|(_, share)| share).sum();
         self.successes.iter_mut().for_each(|(_, share)| *share *= 1.0 - diverted);
         self.failures.iter_mut().for_each(|(_, share)| *share *= 1.0 - diverted);
@@ -193,7 +193,7 @@ impl ConnectOutcomes {
         }
     }
     fn merge_duplicate_failures(&mut self) {
-        self.failures.sort_by_key(|(risk, _)| loss_risk_sort_key(risk));
+        self.failures.sort_by_key(|(risk, _)| pod_and_loss_cause_sort_key(risk));
         sum_adjacent_duplicates(&mut self.failures);
     }
     /// Returns a copy adjusted for stale conntrack entries. `stale` gives the fraction of attempts misrouted to each
@@ -212,7 +212,7 @@ impl ConnectOutcomes {
     }
     /// Returns the unresponsive pods, each with its probability of being selected.
     pub(super) fn black_holed_pods(&self) -> Arc<[(PodId, f64)]> {
-        let hole = |((pod, loss), part): &(LossRisk, f64)| {
+        let hole = |((pod, loss), part): &(PodAndLossCause, f64)| {
             pod.filter(|_| *loss == LossCause::BlackHole).map(|pod| (pod, *part))
         };
         self.failures.iter().filter_map(hole).collect()
@@ -229,7 +229,7 @@ impl ConnectOutcomes {
         self.successes.iter().filter(|success| stays_open(success)).map(|(_, share)| share).sum()
     }
     /// Returns the connection path or failure that `uniform`, a uniform sample in [0, 1), selects.
-    pub(super) fn sample_outcome(&self, uniform: f64) -> Result<ConnectionPath, LossRisk> {
+    pub(super) fn sample_outcome(&self, uniform: f64) -> Result<ConnectionPath, PodAndLossCause> {
         let mut left = uniform;
         for (path, share) in &self.successes {
             if left < *share {
@@ -288,7 +288,7 @@ fn for_each_forwarded_pod(
     // Packets to a Service's cluster IP are silently dropped while the node has no kube-proxy rule for it.
     let view = routing
         .node_endpoint_view(node, app)
-        .filter(|view| view.is_synced() && !view.awaits_nat_commit())
+        .filter(|view| view.has_synced_endpoints() && !view.awaits_nat_commit())
         .ok_or(LossCause::BlackHole)?;
     let set = |pod| backends.pods.get(pod).map_or(SetId(0), |process| process.set);
     let mut found = false;

@@ -9,7 +9,7 @@ use super::backends::{Backends, ConnectResponse};
 use super::busy_connections::BusyConnectionDistribution;
 use super::connect_outcomes::{ConnectOutcomes, ConnectionPath};
 use super::numeric::failures_before_success;
-use super::time_at_risk::LossRisk;
+use super::time_at_risk::PodAndLossCause;
 use crate::engine::Draw;
 use crate::world::ids::PodId;
 use crate::world::messages::fact::LossCause;
@@ -56,16 +56,16 @@ pub(super) struct RequestCount {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum CheckoutResult {
     Acquired(ConnectionPath),
-    Failed(LossRisk),
+    Failed(PodAndLossCause),
     /// The new connection is black-holed, so the request waits for another connection to become idle.
-    WaitsForIdle(LossRisk),
+    WaitsForIdle(PodAndLossCause),
 }
 
 /// The requests lost because their pooled keep-alive connection was missing or broken.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ConnectionPoolLosses {
     /// Lost requests as `(cause, count, expected count)`.
-    pub(super) lost: Vec<(LossRisk, u64, f64)>,
+    pub(super) lost: Vec<(PodAndLossCause, u64, f64)>,
     pub(super) expected_attempts: f64,
 }
 
@@ -114,7 +114,7 @@ impl ConnectionPool {
     }
     pub(super) fn new_connection_fraction(&self) -> f64 {
         match &self.busy_distribution {
-            Some(busy) => 1.0 - busy.request_share_of_recent_connections(self.open_count()),
+            Some(busy) => 1.0 - busy.fraction_on_most_recent_connections(self.open_count()),
             None if self.size > 0 => self.empty_slots() as f64 / self.size as f64,
             None => 1.0,
         }
@@ -126,7 +126,7 @@ impl ConnectionPool {
         in_slots.chain(self.busy_distribution.iter().flat_map(|busy| self.request_fractions_by_recency(busy)))
     }
     /// Returns the connections to the pod's current process as `(count, fraction of requests per connection)`.
-    pub(super) fn connection_loads_to(&self, pod: PodId) -> impl Iterator<Item = (u64, f64)> {
+    pub(super) fn keep_alive_load_to_pod(&self, pod: PodId) -> impl Iterator<Item = (u64, f64)> {
         let parts = self.request_fractions().filter(move |(open, _)| open.path.pod == pod && !open.is_half_open);
         parts.map(|(open, part)| (open.count, part / open.count as f64))
     }
@@ -177,7 +177,7 @@ impl ConnectionPool {
         match &self.busy_distribution {
             Some(busy) if self.open.is_empty() => {
                 let filled = busy.sample_pool_size(draw.unit());
-                self.open_mru_connections(filled, connect_odds, backends, draw);
+                self.open_connections_as_most_recent(filled, connect_odds, backends, draw);
             }
             Some(_) => {}
             None => self.open_connections(self.empty_slots(), connect_odds, backends, draw),
@@ -221,7 +221,7 @@ impl ConnectionPool {
                 tries.try_until_connected(rest, stays_open, draw);
             }
             let slot = index.map(|index| (self.open[index].health(backends), self.open[index].path.pod));
-            add_expected_losses(slot, count as f64, per_slot, stays_open, idempotent, &mut tries, &mut losses);
+            add_expected_pool_losses(slot, count as f64, per_slot, stays_open, idempotent, &mut tries, &mut losses);
         }
         self.open.retain(|open| open.count > 0);
         assign_failure_causes(&tries, connect_odds, 1.0 - stays_open, draw, &mut losses);
@@ -243,16 +243,16 @@ impl ConnectionPool {
         if self.busy_distribution.is_some() {
             return self.check_out_connection(connect_odds, backends, idempotent, others_hold_connections, draw);
         }
-        let (met, chance) = self.send_on_random_slot(connect_odds, backends, idempotent, draw);
+        let (met, chance) = self.send_on_random_pooled_connection(connect_odds, backends, idempotent, draw);
         (met.map_or_else(CheckoutResult::Failed, CheckoutResult::Acquired), chance)
     }
-    fn send_on_random_slot(
+    fn send_on_random_pooled_connection(
         &mut self,
         connect_odds: &ConnectOutcomes,
         backends: &Backends,
         idempotent: bool,
         draw: &mut Draw,
-    ) -> (Result<ConnectionPath, LossRisk>, f64) {
+    ) -> (Result<ConnectionPath, PodAndLossCause>, f64) {
         let fails = 1.0 - connect_odds.success_probability();
         if self.size == 0 {
             return (connect_odds.sample_outcome(draw.unit()), fails);
@@ -366,7 +366,7 @@ impl ConnectAttempts {
 
 /// Adds to `outcome` and `attempts` the expected lost requests and reconnection attempts of `count` pooled connections.
 /// `slot` is their state and pod, or `None` if they are missing. Each gets `requests_per_slot` requests on average.
-fn add_expected_losses(
+fn add_expected_pool_losses(
     slot: Option<(ConnectionHealth, PodId)>,
     count: f64,
     requests_per_slot: f64,

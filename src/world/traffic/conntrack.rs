@@ -128,12 +128,12 @@ impl StaleConntrack {
         }
         self.batches.iter().map(|batch| batch.to + SYN_SENT_TIMEOUT).max()
     }
-    pub(super) fn next_misrouting_change_at(&self, now: Time) -> Option<Time> {
-        self.batches.iter().filter_map(|batch| batch.next_misrouting_change_at(now)).min()
+    pub(super) fn next_misrouting_start_or_end(&self, now: Time) -> Option<Time> {
+        self.batches.iter().filter_map(|batch| batch.next_misrouting_start_or_end(now)).min()
     }
     /// Returns the pods to which a stale conntrack entry could misroute a connection opened at `now`. May repeat pods.
-    pub(super) fn misroute_targets(&self, now: Time) -> impl Iterator<Item = PodId> + '_ {
-        let met = self.batches.iter().filter(move |batch| batch.can_be_hit(now));
+    pub(super) fn pods_receiving_misrouted_connects(&self, now: Time) -> impl Iterator<Item = PodId> + '_ {
+        let met = self.batches.iter().filter(move |batch| batch.can_misroute_connection_at(now));
         met.flat_map(|batch| batch.pod_fractions.iter().map(|(pod, _)| *pod))
     }
     pub(super) const fn change_counter(&self) -> u64 {
@@ -147,10 +147,10 @@ impl StaleConntrack {
     }
     /// Returns, per pod, the fraction of connection attempts between `from` and `to` that hit a stale conntrack entry.
     /// This is the mean number of live entries divided by the number of ports. The fractions sum to at most 1.
-    pub(super) fn hit_fractions(&self, from: Time, to: Time) -> Vec<(PodId, f64)> {
+    pub(super) fn misrouted_fraction_by_pod(&self, from: Time, to: Time) -> Vec<(PodId, f64)> {
         let mut shares: Vec<(PodId, f64)> = Vec::new();
         for batch in &self.batches {
-            let hit_chance = batch.mean_hit_entries(from, to) / TCP_SOURCE_PORT_COUNT;
+            let hit_chance = batch.mean_misrouting_entry_count(from, to) / TCP_SOURCE_PORT_COUNT;
             if hit_chance > 0.0 {
                 shares.extend(batch.pod_fractions.iter().map(|(pod, part)| (*pod, hit_chance * part)));
             }
@@ -211,7 +211,7 @@ impl ConntrackEntryBatch {
         (1..=cycles).map(|number| f64::from(number) * self.port_cycle_secs)
     }
     /// Whether a connection attempt at `now` can hit one of these stale conntrack entries.
-    fn can_be_hit(&self, now: Time) -> bool {
+    fn can_misroute_connection_at(&self, now: Time) -> bool {
         if self.port_cycle_secs < MIN_SOURCE_PORT_CYCLE_SECS {
             return self.from <= now && now < self.to + SYN_SENT_TIMEOUT;
         }
@@ -219,14 +219,14 @@ impl ConntrackEntryBatch {
         // Allow 1 ns of slack, because the timers for the start and end of these periods are rounded to nanoseconds.
         self.port_reuse_delays_secs().any(|delay| age(self.from) + 1e-9 >= delay && age(self.to) + 1e-9 < delay)
     }
-    fn next_misrouting_change_at(&self, now: Time) -> Option<Time> {
+    fn next_misrouting_start_or_end(&self, now: Time) -> Option<Time> {
         let later = |at: Time, by: f64| at + Span::nanos((by * 1e9) as u64);
         let turns = self.port_reuse_delays_secs().flat_map(|by| [later(self.from, by), later(self.to, by)]);
         turns.filter(|at| *at > now).min()
     }
     /// Returns the mean number of source ports on which a connection opened between `from` and `to` hits one of these
     /// stale conntrack entries. Divide it by the total number of source ports to get a probability.
-    fn mean_hit_entries(&self, from: Time, to: Time) -> f64 {
+    fn mean_misrouting_entry_count(&self, from: Time, to: Time) -> f64 {
         if self.port_cycle_secs < MIN_SOURCE_PORT_CYCLE_SECS {
             return self.mean_live_entries(from, to);
         }
@@ -275,7 +275,10 @@ mod tests {
         let mut stale = StaleConntrack::default();
         record(&mut stale, 0..38, 10_000.0, 1.0 / 300.0);
         let hit_fraction = |from, to| {
-            stale.hit_fractions(at_secs(from), at_secs(to)).first().map_or(0.0, |(_, hit_fraction)| *hit_fraction)
+            stale
+                .misrouted_fraction_by_pod(at_secs(from), at_secs(to))
+                .first()
+                .map_or(0.0, |(_, hit_fraction)| *hit_fraction)
         };
         // From 40 s to 70 s, all 1267 conntrack entries exist, each on one of 14,116 source ports.
         assert!((hit_fraction(40, 70) - 1_266.67 / 14_116.0).abs() < 1e-4, "{}", hit_fraction(40, 70));
@@ -283,7 +286,7 @@ mod tests {
         assert!(hit_fraction(158, 200) < 1e-9);
         assert_eq!(stale.expire(at_secs(100)), Some(at_secs(158)));
         assert_eq!(stale.expire(at_secs(158)), None);
-        assert!(stale.hit_fractions(at_secs(40), at_secs(70)).is_empty());
+        assert!(stale.misrouted_fraction_by_pod(at_secs(40), at_secs(70)).is_empty());
     }
 
     #[test]
@@ -291,16 +294,18 @@ mod tests {
         let mut stale = StaleConntrack::default();
         // The client reuses a source port after 3137 connections, or 31.4 s. Every third connection goes unanswered.
         record(&mut stale, 0..10, 100.0, 1.0 / 3.0);
-        let share = |from, to| stale.hit_fractions(at_secs(from), at_secs(to)).first().map_or(0.0, |(_, share)| *share);
+        let share = |from, to| {
+            stale.misrouted_fraction_by_pod(at_secs(from), at_secs(to)).first().map_or(0.0, |(_, share)| *share)
+        };
         assert_eq!((share(10, 31), share(42, 62)), (0.0, 0.0));
         assert!((share(32, 41) - 1.0 / 3.0 / 4.5).abs() < 1e-3 && (share(63, 72) - share(32, 41)).abs() < 1e-9);
-        assert_eq!(stale.next_misrouting_change_at(at_secs(20)).map(|at| at.secs_f64().round()), Some(31.0));
-        assert_eq!(stale.next_misrouting_change_at(at_secs(35)).map(|at| at.secs_f64().round()), Some(41.0));
+        assert_eq!(stale.next_misrouting_start_or_end(at_secs(20)).map(|at| at.secs_f64().round()), Some(31.0));
+        assert_eq!(stale.next_misrouting_start_or_end(at_secs(35)).map(|at| at.secs_f64().round()), Some(41.0));
         let mut seldom = StaleConntrack::default();
         record(&mut seldom, 0..10, 20.0, 0.5);
         // Cycling through all source ports takes 157 s, longer than a conntrack entry lives, so no entry is hit.
-        assert!(seldom.hit_fractions(at_secs(10), at_secs(130)).is_empty());
-        assert_eq!(seldom.next_misrouting_change_at(at_secs(10)), None);
+        assert!(seldom.misrouted_fraction_by_pod(at_secs(10), at_secs(130)).is_empty());
+        assert_eq!(seldom.next_misrouting_start_or_end(at_secs(10)), None);
     }
 
     #[test]
@@ -324,7 +329,7 @@ mod tests {
             let mut stale = StaleConntrack::default();
             record(&mut stale, 0..1, all, 1.0 / 3.0);
             let (mut now, mut turns) = (at_secs(0), 0);
-            while let Some(next) = stale.next_misrouting_change_at(now) {
+            while let Some(next) = stale.next_misrouting_start_or_end(now) {
                 (now, turns) = (next, turns + 1);
             }
             assert!(turns <= 32, "{turns} at {all} a second");
@@ -332,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn consecutive_intervals_with_the_same_rate_merge_into_one_batch() {
+    fn conntrack_entries_created_at_a_constant_rate_are_stored_as_one_batch() {
         let mut stale = StaleConntrack::default();
         for millis in 0..1000 {
             let rate = 100.0 * (1.0 + 1e-15 * (millis % 7) as f64);
@@ -343,10 +348,10 @@ mod tests {
     }
 
     #[test]
-    fn conntrack_hit_fractions_sum_to_at_most_one() {
+    fn fractions_of_misrouted_connections_sum_to_at_most_one() {
         let mut stale = StaleConntrack::default();
         stale.record_attempts(at_secs(0), at_secs(60), 5_000.0, &[(PodId(1), 0.2), (PodId(2), 0.2)].into());
-        let all: f64 = stale.hit_fractions(at_secs(60), at_secs(61)).iter().map(|(_, share)| share).sum();
+        let all: f64 = stale.misrouted_fraction_by_pod(at_secs(60), at_secs(61)).iter().map(|(_, share)| share).sum();
         assert!((all - 1.0).abs() < 1e-12);
     }
 }

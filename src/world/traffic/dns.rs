@@ -55,7 +55,7 @@ impl Traffic {
             self.groups.ids().filter(|id| self.groups[*id].resolves_service_names(ctx.spec)).collect();
         self.count_requests_until_now(&groups, ctx);
         self.backends.stopped_dns = if is_down { servers.clone() } else { Vec::new() };
-        self.dns_outages.record_condition(is_down, ctx.now);
+        self.dns_outages.set_interval_open(is_down, ctx.now);
         self.recompute_connect_outcomes(&groups, ctx);
     }
 

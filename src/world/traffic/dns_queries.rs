@@ -7,7 +7,7 @@ use crate::base::Time;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::fact::LossCause;
-use crate::world::spec::{DnsQueries, UDP_CONNTRACK_TIMEOUT};
+use crate::world::spec::{DnsClientSettings, UDP_CONNTRACK_TIMEOUT};
 
 /// Number of source ports from which a UDP socket gets a random one: `ip_local_port_range` 32768 to 60999, Linux.
 const UDP_SOURCE_PORT_COUNT: f64 = 28_232.0;
@@ -19,7 +19,7 @@ pub(super) struct TimeIntervals {
 }
 
 impl TimeIntervals {
-    pub(super) fn record_condition(&mut self, holds: bool, now: Time) {
+    pub(super) fn set_interval_open(&mut self, holds: bool, now: Time) {
         match (self.open_since, holds) {
             (None, true) => self.open_since = Some(now),
             (Some(since), false) => {
@@ -39,14 +39,14 @@ impl TimeIntervals {
 /// The state of a client group that sends DNS queries over UDP.
 #[derive(Clone, Debug)]
 pub(super) struct DnsQueryState {
-    spec: DnsQueries,
+    spec: DnsClientSettings,
     /// The clients whose queries are delayed by stale conntrack entries, sorted.
     delayed_clients: Vec<ClientLocation>,
     pub(super) delay_periods: TimeIntervals,
 }
 
 impl DnsQueryState {
-    pub(super) fn new(spec: DnsQueries) -> DnsQueryState {
+    pub(super) fn new(spec: DnsClientSettings) -> DnsQueryState {
         DnsQueryState { spec, delayed_clients: Vec::new(), delay_periods: TimeIntervals::default() }
     }
 
@@ -95,12 +95,12 @@ impl DnsQueryState {
                     && ctx.store.pods().now(*pod).deleting.is_none_or(is_recent)
         };
         let is_stopped = |pod: &PodId| backends.connect_response(Some(node), *pod) != ConnectResponse::Accept;
-        rules.unused_terminating_pods().filter(is_stopped).filter(has_conntrack_entry).collect()
+        rules.terminating_pods_not_routed_to().filter(is_stopped).filter(has_conntrack_entry).collect()
     }
 
     /// Records whether any of the group's current clients has delayed queries.
     pub(super) fn update_delayed_clients(&mut self, clients: &[Client], now: Time) {
         self.delayed_clients.retain(|location| clients.binary_search_by_key(location, |it| it.location).is_ok());
-        self.delay_periods.record_condition(!self.delayed_clients.is_empty(), now);
+        self.delay_periods.set_interval_open(!self.delayed_clients.is_empty(), now);
     }
 }

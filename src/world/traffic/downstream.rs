@@ -9,9 +9,9 @@ use super::batches::sample_losses_by_cause;
 use super::groups::ClientGroup;
 use super::mode::RequestMode;
 use super::numeric::sum_adjacent_duplicates;
-use super::request_shares::{RequestShare, TrafficSplit};
+use super::request_shares::{PodRequestFraction, RequestDistribution};
 use super::service_time::ServiceTimes;
-use super::time_at_risk::LossRisk;
+use super::time_at_risk::PodAndLossCause;
 use crate::base::Span;
 use crate::engine::Draw;
 use crate::world::ids::{PodId, SetId};
@@ -21,11 +21,11 @@ use crate::world::spec::Spec;
 /// Adds the pods' server errors to `loss_fractions` and merges duplicates. Values are fractions of the requests that
 /// reach a pod.
 fn add_server_errors(
-    shares: &[RequestShare],
-    mut loss_fractions: Vec<(LossRisk, f64)>,
+    shares: &[PodRequestFraction],
+    mut loss_fractions: Vec<(PodAndLossCause, f64)>,
     backends: &Backends,
-) -> Arc<[(LossRisk, f64)]> {
-    let of = |share: &RequestShare| {
+) -> Arc<[(PodAndLossCause, f64)]> {
+    let of = |share: &PodRequestFraction| {
         let errors = backends.error_response_fraction(share.pod);
         (errors > 0.0).then_some(((Some(share.pod), LossCause::ServerError), share.fraction * errors))
     };
@@ -55,9 +55,9 @@ pub(super) fn replica_set_metrics<'g>(
 ) -> Option<PodRequestMetrics> {
     let (mut rate, mut errors, mut p99) = (0.0, 0.0, Span::ZERO);
     for group in groups.filter(|group| group.mode != RequestMode::Streams) {
-        for share in group.current_request_shares().iter().filter(|share| backends.pods[share.pod].set == set) {
+        for share in group.current_pod_request_fractions().iter().filter(|share| backends.pods[share.pod].set == set) {
             let (pod_rate, profile) =
-                (share.fraction * group.arrival_process.rate.as_f64(), backends.serving_profile(share.pod));
+                (share.fraction * group.arrival_process.rate.as_f64(), backends.serving_behaviour_of(share.pod));
             let warm = backends.pods[share.pod].is_at_full_speed();
             rate += pod_rate;
             errors += pod_rate * profile.error_fraction;
@@ -78,25 +78,25 @@ impl ClientGroup {
             if backends.may_return_errors {
                 self.downstream_losses = add_server_errors(&shares, Vec::new(), backends);
             }
-            self.shares = TrafficSplit::PerPod(shares);
+            self.shares = RequestDistribution::PerPod(shares);
             return;
         };
-        let (mut shares, lost) = tier.backend_shares_and_losses(&shares);
+        let (mut shares, lost) = tier.backend_fractions_and_losses(&shares);
         self.downstream_losses = add_server_errors(&shares, lost, backends);
         let all: f64 = shares.iter().map(|share| share.fraction).sum();
         shares.iter_mut().for_each(|share| share.fraction /= all);
-        self.shares = TrafficSplit::PerPod(shares.into());
+        self.shares = RequestDistribution::PerPod(shares.into());
     }
 
     /// Returns every way in which a request can currently be lost, both when connecting and afterwards.
-    pub(super) fn loss_risks(&self) -> Vec<LossRisk> {
-        let mut risks = self.outcome_totals.loss_risks();
+    pub(super) fn possible_loss_causes(&self) -> Vec<PodAndLossCause> {
+        let mut risks = self.outcome_totals.possible_loss_causes();
         risks.extend(self.downstream_losses.iter().map(|(risk, _)| *risk));
         risks
     }
 
     /// Whether every request that connects still fails afterwards, allowing for rounding error.
-    pub(super) fn all_fail_after_connecting(&self) -> bool {
+    pub(super) fn all_requests_fail_after_connecting(&self) -> bool {
         self.post_connect_loss_fraction() > 1.0 - 1e-9
     }
 
@@ -111,7 +111,7 @@ impl ClientGroup {
         count: u64,
         mean: f64,
         draw: &mut Draw,
-    ) -> Vec<(LossRisk, u64, f64)> {
+    ) -> Vec<(PodAndLossCause, u64, f64)> {
         if self.downstream_losses.is_empty() {
             return Vec::new();
         }
@@ -125,7 +125,7 @@ impl ClientGroup {
         connected_pod: PodId,
         backends: &Backends,
         draw: &mut Draw,
-    ) -> Result<PodId, LossRisk> {
+    ) -> Result<PodId, PodAndLossCause> {
         let pod = match &self.proxy_tier {
             None => connected_pod,
             Some(tier) => match tier.connect_outcomes_of(connected_pod) {

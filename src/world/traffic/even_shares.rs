@@ -11,7 +11,7 @@ use super::endpoint_history::{EndpointPeriod, EndpointPeriods, EndpointSet};
 use super::groups::ClientGroup;
 use super::mode::RequestMode;
 use super::numeric::sum_adjacent_duplicates;
-use super::request_shares::{RequestShare, TrafficSplit};
+use super::request_shares::{PodRequestFraction, RequestDistribution};
 use super::routing_tables::{EndpointView, RoutingTables};
 use super::target_classes::LbEntryTarget;
 use crate::base::Time;
@@ -28,10 +28,10 @@ impl InFlightRequestBatch {
     /// Returns the fraction of this interval's requests that went to or through the pod.
     pub(super) fn request_fraction_at_pod(&self, pod: PodId, periods: &EndpointPeriods) -> f64 {
         match &self.shares {
-            TrafficSplit::PerPod(shares) => {
+            RequestDistribution::PerPod(shares) => {
                 shares.iter().filter(|share| share.goes_to_or_via_pod(pod)).map(|share| share.fraction).sum::<f64>()
             }
-            TrafficSplit::Even(parts) => {
+            RequestDistribution::Even(parts) => {
                 let there =
                     |periods: &Vec<EndpointPeriod>| periods.iter().any(|period| period.contains(self.requests.from));
                 parts.iter().zip(&periods.0).filter(|(_, periods)| there(periods)).map(|(part, _)| part).sum::<f64>()
@@ -51,11 +51,11 @@ fn has_many_equal_weight_endpoints(client: &Client, app: AppId, routing: &Routin
 
 /// Lists each pod with its fraction of a group's requests, given the one fraction that each client sends to each of its
 /// endpoints. A pod is listed if `includes_period` accepts the period during which it was an endpoint.
-fn expand_even_traffic_split(
+fn expand_to_per_pod_fractions(
     per_endpoint_fractions: &[f64],
     endpoint_sets: &[EndpointSet],
     includes_period: impl Fn(EndpointPeriod) -> bool,
-) -> Vec<RequestShare> {
+) -> Vec<PodRequestFraction> {
     let mut all: Vec<(PodId, f64)> = Vec::new();
     for (fraction, endpoint_set) in per_endpoint_fractions.iter().zip(endpoint_sets) {
         all.extend(endpoint_set.pods_where(&includes_period).map(|pod| (pod, *fraction)));
@@ -63,14 +63,19 @@ fn expand_even_traffic_split(
     all.sort_by_key(|(pod, _)| *pod);
     sum_adjacent_duplicates(&mut all);
     all.into_iter()
-        .map(|(pod, part)| RequestShare { via: LbEntryTarget::Direct, proxy_pod: None, pod, fraction: part })
+        .map(|(pod, part)| PodRequestFraction { via: LbEntryTarget::Direct, proxy_pod: None, pod, fraction: part })
         .collect()
 }
 
 impl ClientGroup {
     /// Saves work by storing one request fraction per client instead of one per pod. Does so only if every client
     /// spreads its requests evenly over many healthy endpoints.
-    pub(super) fn try_use_even_traffic_split(&mut self, routing: &RoutingTables, backends: &Backends, ctx: &Ctx<'_>) {
+    pub(super) fn try_compress_equal_pod_fractions(
+        &mut self,
+        routing: &RoutingTables,
+        backends: &Backends,
+        ctx: &Ctx<'_>,
+    ) {
         let is_possible = !self.clients.is_empty()
             && self.clients.iter().all(|client| has_many_equal_weight_endpoints(client, self.app, routing))
             && self.proxy_tier.is_none()
@@ -85,20 +90,20 @@ impl ClientGroup {
                 EndpointSet::from_pods(client.connect_outcomes.successes.iter().map(|(path, _)| path.pod), ctx.now)
             };
             self.endpoint_sets = self.clients.iter().map(pods).collect();
-            self.recompute_even_traffic_split();
+            self.recompute_equal_pod_fractions();
         }
     }
 
-    fn recompute_even_traffic_split(&mut self) {
+    fn recompute_equal_pod_fractions(&mut self) {
         let clients = self.endpoint_sets.len() as f64;
-        self.shares = TrafficSplit::Even(
+        self.shares = RequestDistribution::Even(
             self.endpoint_sets.iter().map(|endpoint_set| 1.0 / endpoint_set.count as f64 / clients).collect(),
         );
     }
 
     /// Applies a node's kube-proxy sync incrementally, if the optimization for thousands of healthy pods is in use.
     /// Returns `false` if it is not, or must end. The caller must then recompute the group's connection outcomes.
-    pub(super) fn apply_proxy_sync_to_even_split(
+    pub(super) fn sync_equal_pod_fractions_with_proxy(
         &mut self,
         node: NodeId,
         from: Revision,
@@ -126,13 +131,13 @@ impl ClientGroup {
         }
         let has_enough = endpoint_set.count >= MIN_ENDPOINTS_FOR_EVEN_SPLIT;
         if has_enough {
-            self.recompute_even_traffic_split();
+            self.recompute_equal_pod_fractions();
         }
         has_enough
     }
 
     /// Whether the optimization for thousands of healthy pods is in use and remains valid after `pod` has changed.
-    pub(super) fn even_traffic_split_stays_valid(&self, pod: PodId, backends: &Backends) -> bool {
+    pub(super) fn pod_fractions_stay_equal(&self, pod: PodId, backends: &Backends) -> bool {
         let serves = |(client, endpoint_set): (&Client, &EndpointSet)| {
             !endpoint_set.contains(pod)
                 || backends.connect_response(client.location.node(), pod) == ConnectResponse::Accept
@@ -146,24 +151,24 @@ impl ClientGroup {
         if self.endpoint_sets.is_empty() {
             return false;
         }
-        self.shares = TrafficSplit::PerPod(self.current_request_shares().into());
+        self.shares = RequestDistribution::PerPod(self.current_pod_request_fractions().into());
         let endpoint_sets = std::mem::take(&mut self.endpoint_sets);
         for past in &mut self.in_flight_intervals {
-            if let TrafficSplit::Even(parts) = &past.shares {
+            if let RequestDistribution::Even(parts) = &past.shares {
                 let shares =
-                    expand_even_traffic_split(parts, &endpoint_sets, |period| period.contains(past.requests.from));
-                past.shares = TrafficSplit::PerPod(shares.into());
+                    expand_to_per_pod_fractions(parts, &endpoint_sets, |period| period.contains(past.requests.from));
+                past.shares = RequestDistribution::PerPod(shares.into());
             }
         }
         true
     }
 
     /// Returns the current distribution of answered requests as an explicit per-pod list.
-    pub(super) fn current_request_shares(&self) -> Vec<RequestShare> {
+    pub(super) fn current_pod_request_fractions(&self) -> Vec<PodRequestFraction> {
         match &self.shares {
-            TrafficSplit::PerPod(shares) => shares.to_vec(),
-            TrafficSplit::Even(parts) => {
-                expand_even_traffic_split(parts, &self.endpoint_sets, EndpointPeriod::is_ongoing)
+            RequestDistribution::PerPod(shares) => shares.to_vec(),
+            RequestDistribution::Even(parts) => {
+                expand_to_per_pod_fractions(parts, &self.endpoint_sets, EndpointPeriod::is_ongoing)
             }
         }
     }
@@ -171,18 +176,18 @@ impl ClientGroup {
     pub(super) fn first_serving_pod(&self) -> Option<PodId> {
         let first_pod = |endpoints: &EndpointSet| endpoints.pods_where(EndpointPeriod::is_ongoing).next();
         match &self.shares {
-            TrafficSplit::PerPod(shares) => shares.first().map(|share| share.pod),
-            TrafficSplit::Even(_) => self.endpoint_sets.iter().filter_map(first_pod).min(),
+            RequestDistribution::PerPod(shares) => shares.first().map(|share| share.pod),
+            RequestDistribution::Even(_) => self.endpoint_sets.iter().filter_map(first_pod).min(),
         }
     }
 
     /// Returns the fraction of answered requests that currently goes to or through the pod.
     pub(super) fn request_fraction_at_pod(&self, pod: PodId) -> f64 {
         match &self.shares {
-            TrafficSplit::PerPod(shares) => {
+            RequestDistribution::PerPod(shares) => {
                 shares.iter().filter(|share| share.goes_to_or_via_pod(pod)).map(|share| share.fraction).sum::<f64>()
             }
-            TrafficSplit::Even(parts) => parts
+            RequestDistribution::Even(parts) => parts
                 .iter()
                 .zip(&self.endpoint_sets)
                 .filter(|(_, endpoint_set)| endpoint_set.contains(pod))
@@ -203,7 +208,7 @@ impl ClientGroup {
 
     /// Returns the pods that may have requests in flight, while the optimization for thousands of healthy pods is in
     /// use.
-    pub(super) fn pods_in_even_traffic_split(&self) -> impl Iterator<Item = PodId> + '_ {
+    pub(super) fn equal_weight_pods_with_requests(&self) -> impl Iterator<Item = PodId> + '_ {
         let has_requests =
             |period: EndpointPeriod| self.in_flight_intervals.iter().any(|past| period.contains(past.requests.from));
         self.endpoint_sets.iter().flat_map(move |endpoint_set| endpoint_set.pods_where(has_requests))
@@ -213,7 +218,7 @@ impl ClientGroup {
     pub(super) fn remove_pod_from_request_history(&mut self, pod: PodId, now: Time) {
         self.endpoint_sets.iter_mut().for_each(|endpoint_set| endpoint_set.clear_history_of(pod, now));
         for past in &mut self.in_flight_intervals {
-            if let TrafficSplit::PerPod(shares) = &mut past.shares
+            if let RequestDistribution::PerPod(shares) = &mut past.shares
                 && shares.iter().any(|share| share.goes_to_or_via_pod(pod))
             {
                 *shares = shares.iter().filter(|share| !share.goes_to_or_via_pod(pod)).copied().collect();

@@ -18,13 +18,13 @@ use super::endpoint_history::EndpointSet;
 use super::ledger::RequestTotals;
 use super::mode::{RequestMode, request_simulation_mode};
 use super::outcome_totals::ClientOutcomeTotals;
-use super::proxy_tier::ProxyTier;
-use super::request_shares::TrafficSplit;
+use super::proxy_tier::ProxyInFrontOfBackend;
+use super::request_shares::RequestDistribution;
 use super::request_table::SingleRequests;
 use super::routing_tables::RoutingTables;
 use super::service_time::ServiceTimes;
 use super::target_classes::ForwardingClassSnapshot;
-use super::time_at_risk::{LossRisk, TimeAtRisk};
+use super::time_at_risk::{PodAndLossCause, RequestLossWindows};
 use crate::base::{Name, Rate, Span, Time};
 use crate::engine::{Generation, Timer};
 use crate::world::ids::{AppId, GroupId, NodeId, PodId};
@@ -41,7 +41,7 @@ pub(super) struct ClientGroup {
     /// backend itself.
     pub(super) app: AppId,
     /// The proxying workload (such as an ingress controller) that requests pass through, if any.
-    pub(super) proxy_tier: Option<Box<ProxyTier>>,
+    pub(super) proxy_tier: Option<Box<ProxyInFrontOfBackend>>,
     pub(super) mode: RequestMode,
     /// The clients, sorted by location. Each sends an equal share of the group's requests.
     pub(super) clients: Vec<Client>,
@@ -53,13 +53,13 @@ pub(super) struct ClientGroup {
     /// How many times in-flight requests have been interrupted. Seeds the random samples of the next interruption.
     pub(super) interruption_count: u64,
     /// The current distribution of answered requests over pods.
-    pub(super) shares: TrafficSplit,
+    pub(super) shares: RequestDistribution,
     /// The load balancer's target nodes, grouped by the pods that they forward to. `shares` refers to these groups.
     pub(super) target_classes: Option<Arc<[ForwardingClassSnapshot]>>,
     /// Each client's endpoints. Empty unless the optimization for thousands of healthy pods (`even_shares`) is in use.
     pub(super) endpoint_sets: Vec<EndpointSet>,
     /// Causes of failure after connecting, each with its fraction of the requests that reach a pod.
-    pub(super) downstream_losses: Arc<[(LossRisk, f64)]>,
+    pub(super) downstream_losses: Arc<[(PodAndLossCause, f64)]>,
     /// The probabilities that connections succeed or fail, summed over all clients.
     pub(super) outcome_totals: ClientOutcomeTotals,
     /// Whether `outcome_totals` has been updated since `refresh_clients_and_outcomes` last ran.
@@ -80,7 +80,7 @@ pub(super) struct ClientGroup {
     /// The fraction of requests that time out, indexed by whether CPUs are contended and whether the pod is at full
     /// speed.
     pub(super) timeout_fractions: [[f64; 2]; 2],
-    pub(super) time_at_risk: TimeAtRisk,
+    pub(super) time_at_risk: RequestLossWindows,
     /// Start of the current total outage, in which every request fails.
     outage_start: Option<Time>,
     pub(super) single_requests: SingleRequests,
@@ -95,7 +95,7 @@ impl ClientGroup {
         let spec = &ctx.spec.groups[id];
         let app = &ctx.spec.apps[spec.app];
         let name = Name::new(&app.name).with(Name::new(&spec.name));
-        let tier = spec.via.map(|front| Box::new(ProxyTier::new(front, spec.app, spec.timeout, ctx)));
+        let tier = spec.via.map(|front| Box::new(ProxyInFrontOfBackend::new(front, spec.app, spec.timeout, ctx)));
         let delay = ClientGroup::network_delay(ctx);
         let proxy_latency = tier.as_ref().map_or(Span::ZERO, |tier| tier.added_latency(delay));
         let time = |warm| ServiceTimes::new(app, warm, spec.timeout).with_added_delay(proxy_latency);
@@ -111,7 +111,7 @@ impl ClientGroup {
             counted_until: ctx.now,
             interval_count: 0,
             interruption_count: 0,
-            shares: TrafficSplit::PerPod(Arc::new([])),
+            shares: RequestDistribution::PerPod(Arc::new([])),
             target_classes: None,
             endpoint_sets: Vec::new(),
             downstream_losses: Arc::new([]),
@@ -123,10 +123,10 @@ impl ClientGroup {
             in_flight_intervals: VecDeque::new(),
             is_in_flight_unsorted: false,
             retries: Vec::new(),
-            max_time_in_flight: time(app.warm_up.is_zero()).slowed_by(app.flaw.slower).max_in_flight() + delay,
+            max_time_in_flight: time(app.warm_up.is_zero()).slowed_by(app.flaw.slower).max_time_in_flight() + delay,
             timeout_fractions: [false, true]
                 .map(|contended| [false, true].map(|warm| time(warm).for_cpu_contention(contended).timeout_fraction())),
-            time_at_risk: TimeAtRisk::default(),
+            time_at_risk: RequestLossWindows::default(),
             outage_start: None,
             single_requests: SingleRequests::default(),
             addressing: addressing.map(|addressing| Box::new(ClientAddressingState::new(*addressing))),
@@ -144,7 +144,7 @@ impl ClientGroup {
     pub(super) fn backend_workload(&self) -> AppId {
         self.proxy_tier.as_ref().map_or(self.app, |tier| tier.backend_app)
     }
-    pub(super) fn proxy_tier_latency(&self, ctx: &Ctx<'_>) -> Span {
+    pub(super) fn proxy_pod_latency(&self, ctx: &Ctx<'_>) -> Span {
         self.proxy_tier.as_ref().map_or(Span::ZERO, |tier| tier.added_latency(ClientGroup::network_delay(ctx)))
     }
     /// Recomputes the group's clients and their connection outcome probabilities from the cluster state. Call
@@ -161,7 +161,7 @@ impl ClientGroup {
         // Leaving the optimization for thousands of pods requires recomputing all clients, not only one node's.
         let changed_node = if self.use_per_pod_traffic_split() { None } else { changed_node };
         match changed_node {
-            Some(node) => self.sync_client_on_node(node, backends, routing, ledger, ctx),
+            Some(node) => self.add_or_remove_client_on_node(node, backends, routing, ledger, ctx),
             None => self.add_and_remove_clients(backends, routing, ledger, ctx),
         }
         let affects_all_clients = self.initial_connections_opened && self.update_busy_connection_dist(backends, ctx);
@@ -181,7 +181,7 @@ impl ClientGroup {
                 (None, _) => {
                     client.connect_outcomes =
                         ConnectOutcomes::for_external_clients(app, ctx.spec.groups[self.id].timeout, backends, ctx);
-                    self.target_classes = client.connect_outcomes.forwarding_classes();
+                    self.target_classes = client.connect_outcomes.lb_target_node_groups();
                 }
             }
             // An unanswered connection leaves a conntrack entry only if it is TCP and goes through kube-proxy.
@@ -209,10 +209,10 @@ impl ClientGroup {
             tier.refresh_connect_outcomes(&self.clients, self.id, backends, routing, ctx);
         }
         self.update_request_distribution(backends);
-        self.time_at_risk.set_loss_risks(self.id, self.loss_risks(), ctx.now, &mut ctx.out.facts);
+        self.time_at_risk.set_possible_loss_causes(self.id, self.possible_loss_causes(), ctx.now, &mut ctx.out.facts);
         self.track_longest_outage(ledger, ctx.now);
         self.start_request_arrivals(ctx);
-        self.try_use_even_traffic_split(routing, backends, ctx);
+        self.try_compress_equal_pod_fractions(routing, backends, ctx);
         self.outcome_totals_changed = false;
     }
     /// Updates the distribution of busy connections for unbounded connection pools. Returns whether it changed.
@@ -227,7 +227,7 @@ impl ClientGroup {
         }
         let time = ServiceTimes::new(&ctx.spec.apps[self.backend_workload()], true, spec.timeout)
             .for_cpu_contention(backends.cpus_contended);
-        let time = time.with_added_delay(self.proxy_tier_latency(ctx));
+        let time = time.with_added_delay(self.proxy_pod_latency(ctx));
         let busy = Arc::new(BusyConnectionDistribution::new(
             spec.arrivals,
             key.0,
@@ -324,7 +324,7 @@ impl ClientGroup {
             self.add_client(location, backends, ctx);
         }
     }
-    fn sync_client_on_node(
+    fn add_or_remove_client_on_node(
         &mut self,
         node: NodeId,
         backends: &Backends,
@@ -334,7 +334,7 @@ impl ClientGroup {
     ) {
         // Only clients that run directly on a node depend on its power and its kube-proxy rules to exist.
         let ClientPlacement::Pool(pool) = ctx.spec.groups[self.id].place else { return };
-        if backends.is_powered_in_pool(node, pool) && self.track_and_check_rules(node, routing, ctx) {
+        if backends.is_powered_in_pool(node, pool) && self.track_and_check_kube_proxy_sync(node, routing, ctx) {
             self.add_client(ClientLocation::Node(node), backends, ctx);
         } else {
             self.remove_client(ClientLocation::Node(node), backends, ledger, ctx);
@@ -366,21 +366,21 @@ impl ClientGroup {
         self.clients.insert(index, client);
     }
     /// Whether kube-proxy has programmed the node. Also subscribes the client group to changes in those rules.
-    fn track_and_check_rules(&self, node: NodeId, routing: &mut RoutingTables, ctx: &Ctx<'_>) -> bool {
-        routing.track_proxy_rules(node, self.app, self.id, ctx).is_synced()
+    fn track_and_check_kube_proxy_sync(&self, node: NodeId, routing: &mut RoutingTables, ctx: &Ctx<'_>) -> bool {
+        routing.track_proxy_rules(node, self.app, self.id, ctx).has_synced_endpoints()
     }
     fn client_locations(&self, backends: &Backends, routing: &mut RoutingTables, ctx: &Ctx<'_>) -> Vec<ClientLocation> {
         match ctx.spec.groups[self.id].place {
             ClientPlacement::Pool(pool) => backends
                 .powered_on_nodes(pool)
-                .filter(|node| self.track_and_check_rules(*node, routing, ctx))
+                .filter(|node| self.track_and_check_kube_proxy_sync(*node, routing, ctx))
                 .map(ClientLocation::Node)
                 .collect(),
             ClientPlacement::App(app) => {
                 let location = |pod: &PodId| backends.pods[*pod].node().map(|node| ClientLocation::Pod(*pod, node));
                 let locations: Vec<ClientLocation> = backends.accepting_pods(app).iter().filter_map(location).collect();
                 for node in locations.iter().filter_map(|location| location.node()) {
-                    self.track_and_check_rules(node, routing, ctx);
+                    self.track_and_check_kube_proxy_sync(node, routing, ctx);
                 }
                 locations
             }
@@ -445,7 +445,8 @@ impl ClientGroup {
         if let Some(since) = self.outage_start {
             ledger.longest_outage = ledger.longest_outage.max(now.since(since));
         }
-        let all_fail = self.outcome_totals.all_clients_fail(self.clients.len()) || self.all_fail_after_connecting();
+        let all_fail =
+            self.outcome_totals.all_clients_fail(self.clients.len()) || self.all_requests_fail_after_connecting();
         self.outage_start = if all_fail { self.outage_start.or(Some(now)) } else { None };
     }
 
@@ -471,7 +472,7 @@ impl ClientGroup {
         let last = indices.iter().filter_map(|index| self.clients[*index].stale_conntrack.expire(now)).max();
         let next = indices
             .iter()
-            .filter_map(|index| self.clients[*index].stale_conntrack.next_misrouting_change_at(now))
+            .filter_map(|index| self.clients[*index].stale_conntrack.next_misrouting_start_or_end(now))
             .min();
         next.or(last)
     }
@@ -486,10 +487,10 @@ impl ClientGroup {
         self.request_fraction_at_pod(pod) * self.arrival_process.rate.as_f64()
     }
     /// Returns the keep-alive connections to the pod as `(count, requests per second on each)`.
-    pub(super) fn connection_loads_to(&self, pod: PodId) -> impl Iterator<Item = (u64, f64)> + '_ {
+    pub(super) fn keep_alive_load_to_pod(&self, pod: PodId) -> impl Iterator<Item = (u64, f64)> + '_ {
         let rate = self.arrival_process.rate.as_f64() / self.clients.len().max(1) as f64;
         let kept = self.clients.iter().filter(|_| self.mode != RequestMode::Streams);
-        kept.flat_map(move |client| client.pool.connection_loads_to(pod))
+        kept.flat_map(move |client| client.pool.keep_alive_load_to_pod(pod))
             .map(move |(count, share)| (count, share * rate))
     }
     pub(super) fn streams_to(&self, pod: PodId) -> u64 {

@@ -11,7 +11,7 @@ use super::in_flight_outcome::{InFlightOutcome, Interruption, RequestStage, in_f
 use super::ledger::{Latency, RequestTotals};
 use super::load_balancers::LbTargetRequestFilter;
 use super::mode::RequestMode;
-use super::request_shares::TrafficSplit;
+use super::request_shares::RequestDistribution;
 use super::service_time::{ServiceTime, ServiceTimes};
 use crate::base::{Span, Time};
 use crate::world::ids::{NodeId, PodId};
@@ -96,7 +96,7 @@ impl ClientGroup {
             Some(_) => {
                 let passes = self.shares.per_pod_request_shares().iter().find(|share| share.proxy_pod == Some(pod));
                 let behind = passes.map_or(pod, |share| share.pod);
-                (self.end_to_end_times(behind, backends, ctx), delay)
+                (self.end_to_end_latencies(behind, backends, ctx), delay)
             }
             None => (self.service_times(pod, backends, ctx), delay),
         }
@@ -120,9 +120,9 @@ impl ClientGroup {
         let before = self
             .in_flight_intervals
             .iter()
-            .flat_map(|past| filter.request_shares_via_target(&past.shares, past.requests.from));
+            .flat_map(|past| filter.pod_fractions_via_lb_target(&past.shares, past.requests.from));
         let Some(pod) =
-            filter.request_shares_via_target(&self.shares, ctx.now).chain(before).next().map(|share| share.pod)
+            filter.pod_fractions_via_lb_target(&self.shares, ctx.now).chain(before).next().map(|share| share.pod)
         else {
             return;
         };
@@ -156,7 +156,7 @@ impl ClientGroup {
         for stage in [RequestStage::InTransit, RequestStage::Processing] {
             self.apply_in_flight_outcome(None, lost, stage, selection, ledger, ctx);
         }
-        self.fail_single_requests_from(node, ledger, ctx);
+        self.fail_single_requests_from_node(node, ledger, ctx);
     }
 
     /// Counts a removed client's in-flight requests as abandoned.
@@ -188,16 +188,16 @@ impl ClientGroup {
             .in_flight_intervals
             .iter()
             .flat_map(|past| past.shares.per_pod_request_shares().iter().map(|share| share.pod));
-        let mut pods: Vec<PodId> = listed.chain(self.pods_in_even_traffic_split()).collect();
+        let mut pods: Vec<PodId> = listed.chain(self.equal_weight_pods_with_requests()).collect();
         pods.sort_unstable();
         pods.dedup();
         for pod in pods {
             let periods = self.endpoint_periods_of(pod);
             let part = move |past: &InFlightRequestBatch| match &past.shares {
-                TrafficSplit::PerPod(shares) => {
+                RequestDistribution::PerPod(shares) => {
                     shares.iter().filter(|share| share.pod == pod).map(|share| share.fraction).sum::<f64>()
                 }
-                TrafficSplit::Even(_) => past.request_fraction_at_pod(pod, &periods),
+                RequestDistribution::Even(_) => past.request_fraction_at_pod(pod, &periods),
             };
             let in_flight = self.take_in_flight_count(self.select_in_flight(pod, &part, backends, ctx), ctx);
             ledger.ok -= in_flight;
@@ -215,7 +215,7 @@ impl ClientGroup {
     pub(super) fn compute_latency_percentiles(&self, ledger: &mut RequestTotals, ctx: &Ctx<'_>) {
         let time =
             ServiceTime::new(ctx.spec.apps[self.backend_workload()].latency, true, ctx.spec.groups[self.id].timeout);
-        let time = time.with_added_delay(self.proxy_tier_latency(ctx));
+        let time = time.with_added_delay(self.proxy_pod_latency(ctx));
         if self.mode != RequestMode::Streams && ledger.ok > 0 {
             let max = time.quantile(1.0 - 1.0 / ledger.ok as f64);
             ledger.latency = Latency { p50: time.quantile(0.5), p99: time.quantile(0.99), max };
@@ -230,7 +230,7 @@ impl ClientGroup {
         backends: &Backends,
         ctx: &Ctx<'_>,
     ) -> InFlightSelection<'a> {
-        let service_times = self.end_to_end_times(pod, backends, ctx);
+        let service_times = self.end_to_end_latencies(pod, backends, ctx);
         InFlightSelection { affected_fraction, delay: ClientGroup::network_delay(ctx), service_times }
     }
 
@@ -281,7 +281,7 @@ impl ClientGroup {
         let median = service_times.for_cpu_contention(batches.iter().any(|batch| batch.is_cpu_contended)).median();
         let from = earliest_send_time.max(now - age_at_stage(median));
         if from < now {
-            self.time_at_risk.add_period_at_risk(from, now);
+            self.time_at_risk.add_request_loss_window(from, now);
             ctx.note(Fact::Exposed { group: self.id, pod, loss, lasting: now.since(from) });
         }
     }
@@ -351,7 +351,7 @@ impl ClientGroup {
                 RequestBatch { from, to, count: lost, expected_count: lost as f64, ..RequestBatch::default() };
             self.retry_or_count_as_lost((pod, LossCause::StreamDropped), dropped, ledger, ctx);
             let lasting = ClientGroup::network_delay(ctx).max(Span::nanos(1));
-            self.time_at_risk.add_period_at_risk(ctx.now - lasting, ctx.now);
+            self.time_at_risk.add_request_loss_window(ctx.now - lasting, ctx.now);
             ctx.note(Fact::Exposed { group: self.id, pod, loss: LossCause::StreamDropped, lasting });
         }
     }

@@ -12,9 +12,9 @@ use super::in_flight_outcome::failure_detection_delay;
 use super::ledger::RequestTotals;
 use super::mode::RequestMode;
 use super::numeric::sum_adjacent_duplicates;
-use super::request_shares::{RequestShare, TrafficSplit};
+use super::request_shares::{PodRequestFraction, RequestDistribution};
 use super::service_time::ServiceTimes;
-use super::time_at_risk::{LossRisk, loss_risk_sort_key};
+use super::time_at_risk::{PodAndLossCause, pod_and_loss_cause_sort_key};
 use crate::base::Time;
 use crate::engine::Draw;
 use crate::world::ids::{NodeId, PodId};
@@ -47,7 +47,7 @@ impl ClientGroup {
         }
         self.open_initial_connections(backends, ctx);
         self.counted_until = to;
-        self.prune_in_flight_intervals(to);
+        self.drop_completed_request_batches(to);
         if self.clients.is_empty() || self.mode == RequestMode::Streams {
             return;
         }
@@ -139,23 +139,23 @@ impl ClientGroup {
         batch: &RequestBatch,
         rngs: &mut RequestOutcomeRngs,
         backends: &Backends,
-    ) -> Vec<(LossRisk, u64, f64)> {
+    ) -> Vec<(PodAndLossCause, u64, f64)> {
         let weight = 1.0 / self.clients.len() as f64;
-        let mut failures: Vec<(LossRisk, f64)> =
+        let mut failures: Vec<(PodAndLossCause, f64)> =
             self.outcome_totals.connect_failure_probabilities().map(|(risk, part)| (risk, part * weight)).collect();
         for location in self.outcome_totals.clients_with_varying_outcomes() {
             let Ok(index) = self.find_client(location) else { continue };
             let client = &mut self.clients[index];
             // Record stale conntrack entries first: those created in this time interval already affect its own
             // requests.
-            client.record_stale_conntrack(batch, batch.expected_count * weight);
+            client.record_black_holed_connect_attempts(batch, batch.expected_count * weight);
             let outcomes = client.connect_outcomes_between(batch.from, batch.to, backends);
             failures.extend(outcomes.failures.iter().map(|(risk, part)| (*risk, part * weight)));
         }
         if batch.count == 0 {
             return expected_losses_by_cause(&failures, batch.expected_count);
         }
-        failures.sort_by_key(|(risk, _)| loss_risk_sort_key(risk));
+        failures.sort_by_key(|(risk, _)| pod_and_loss_cause_sort_key(risk));
         sum_adjacent_duplicates(&mut failures);
         let all_fail = !self.outcome_totals.any_client_can_connect();
         sample_losses_by_cause(&failures, batch.count, batch.expected_count, all_fail, &mut rngs.outcomes)
@@ -168,13 +168,13 @@ impl ClientGroup {
         rngs: &mut RequestOutcomeRngs,
         backends: &Backends,
         ctx: &Ctx<'_>,
-    ) -> Vec<(LossRisk, u64, f64)> {
+    ) -> Vec<(PodAndLossCause, u64, f64)> {
         let clients = self.clients.len();
         let idempotent = ctx.spec.groups[self.id].idempotent;
         self.keep_alive_sent = (self.keep_alive_sent.0 + batch.count, self.keep_alive_sent.1 + batch.expected_count);
         let (mut left, mut others) = (batch.count, clients);
         let mut lost = Vec::new();
-        if self.outcome_totals.is_unchanged_by_requests() {
+        if self.outcome_totals.requests_change_no_client_state() {
             return lost;
         }
         let mut locations = self.outcome_totals.clients_with_varying_outcomes();
@@ -204,7 +204,7 @@ impl ClientGroup {
                 &mut rngs.connections,
             );
             lost.extend(losses.lost);
-            client.record_stale_conntrack(batch, losses.expected_attempts);
+            client.record_black_holed_connect_attempts(batch, losses.expected_attempts);
             self.update_client_request_outcomes(index, backends, ctx);
         }
         if !locations.is_empty() {
@@ -216,7 +216,7 @@ impl ClientGroup {
     /// Handles failed attempts: schedules a retry if any are left, and otherwise counts the requests as lost.
     pub(super) fn retry_or_count_as_lost(
         &mut self,
-        risk: LossRisk,
+        risk: PodAndLossCause,
         batch: RequestBatch,
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
@@ -267,7 +267,7 @@ impl ClientGroup {
             uninterrupted_fraction: 1.0,
         });
     }
-    fn prune_in_flight_intervals(&mut self, now: Time) {
+    fn drop_completed_request_batches(&mut self, now: Time) {
         let reach = self.max_time_in_flight;
         let is_over = |past: &InFlightRequestBatch| past.requests.to + reach <= now;
         while self.in_flight_intervals.front().is_some_and(is_over) {
@@ -282,44 +282,48 @@ impl ClientGroup {
         }
     }
     /// Returns the latency distributions of this group's requests to a backend pod, including any ingress or frontend.
-    pub(super) fn end_to_end_times(&self, pod: PodId, backends: &Backends, ctx: &Ctx<'_>) -> ServiceTimes {
-        self.service_times(pod, backends, ctx).with_added_delay(self.proxy_tier_latency(ctx))
+    pub(super) fn end_to_end_latencies(&self, pod: PodId, backends: &Backends, ctx: &Ctx<'_>) -> ServiceTimes {
+        self.service_times(pod, backends, ctx).with_added_delay(self.proxy_pod_latency(ctx))
     }
     /// Returns the pod's service time distributions, truncated at this group's timeout.
     pub(super) fn service_times(&self, pod: PodId, backends: &Backends, ctx: &Ctx<'_>) -> ServiceTimes {
-        let (warm, slower) = (backends.pods[pod].is_at_full_speed(), backends.serving_profile(pod).slowdown_factor);
+        let (warm, slower) =
+            (backends.pods[pod].is_at_full_speed(), backends.serving_behaviour_of(pod).slowdown_factor);
         ServiceTimes::new(&ctx.spec.apps[self.backend_workload()], warm, ctx.spec.groups[self.id].timeout)
             .slowed_by(slower)
     }
     /// Returns the fraction of served requests that exceed the client's timeout.
     fn request_timeout_fraction(&self, backends: &Backends, ctx: &Ctx<'_>) -> f64 {
         let timed_out = self.timeout_fractions[usize::from(backends.cpus_contended)];
-        let timed_out_at_pod = |share: &RequestShare| match backends.serving_profile(share.pod).slowdown_factor {
-            1 => share.fraction * timed_out[usize::from(backends.pods[share.pod].is_at_full_speed())],
-            _ => {
-                let times = self.end_to_end_times(share.pod, backends, ctx);
-                share.fraction * times.for_cpu_contention(backends.cpus_contended).timeout_fraction()
-            }
-        };
+        let timed_out_at_pod =
+            |share: &PodRequestFraction| match backends.serving_behaviour_of(share.pod).slowdown_factor {
+                1 => share.fraction * timed_out[usize::from(backends.pods[share.pod].is_at_full_speed())],
+                _ => {
+                    let times = self.end_to_end_latencies(share.pod, backends, ctx);
+                    share.fraction * times.for_cpu_contention(backends.cpus_contended).timeout_fraction()
+                }
+            };
         match &self.shares {
-            TrafficSplit::PerPod(shares) if shares.is_empty() => 0.0,
+            RequestDistribution::PerPod(shares) if shares.is_empty() => 0.0,
             // Fast path: if no pod has ever been slowed down, the same fraction of requests times out on every pod.
-            TrafficSplit::PerPod(_) | TrafficSplit::Even(_)
+            RequestDistribution::PerPod(_) | RequestDistribution::Even(_)
                 if !backends.has_slow_replica_set && !backends.has_had_slow_pod =>
             {
                 timed_out[usize::from(true)]
             }
-            TrafficSplit::PerPod(shares) => shares.iter().map(timed_out_at_pod).sum::<f64>().min(1.0),
-            TrafficSplit::Even(_) => self.current_request_shares().iter().map(timed_out_at_pod).sum::<f64>().min(1.0),
+            RequestDistribution::PerPod(shares) => shares.iter().map(timed_out_at_pod).sum::<f64>().min(1.0),
+            RequestDistribution::Even(_) => {
+                self.current_pod_request_fractions().iter().map(timed_out_at_pod).sum::<f64>().min(1.0)
+            }
         }
     }
 }
 
 /// Returns `(cause, 0, expected losses)` for each cause, summed over pods. Used when the sampled request count is zero.
 fn expected_losses_by_cause(
-    loss_probabilities: &[(LossRisk, f64)],
+    loss_probabilities: &[(PodAndLossCause, f64)],
     expected_requests: f64,
-) -> Vec<(LossRisk, u64, f64)> {
+) -> Vec<(PodAndLossCause, u64, f64)> {
     let mut sums = [0.0; LossCause::ALL.len()];
     for ((_, loss), part) in loss_probabilities {
         sums[*loss as usize] += part;

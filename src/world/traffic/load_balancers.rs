@@ -10,7 +10,7 @@ use super::groups::ClientGroup;
 use super::in_flight_outcome::Interruption;
 use super::ledger::RequestTotals;
 use super::mode::RequestMode;
-use super::request_shares::{RequestShare, TrafficSplit};
+use super::request_shares::{PodRequestFraction, RequestDistribution};
 use super::target_classes::{BalancerTargets, ClassId, ForwardingClassSnapshot, LbEntryTarget, LbForwardingHistory};
 use crate::base::Time;
 use crate::world::ids::{AppId, GroupId, NodeId};
@@ -161,16 +161,16 @@ impl LbTargetRequestFilter {
         LbTargetRequestFilter { target, history }
     }
 
-    pub(super) fn request_shares_via_target<'s>(
+    pub(super) fn pod_fractions_via_lb_target<'s>(
         &self,
-        shares: &'s TrafficSplit,
+        shares: &'s RequestDistribution,
         sent_at: Time,
-    ) -> impl Iterator<Item = &'s RequestShare> {
+    ) -> impl Iterator<Item = &'s PodRequestFraction> {
         let class = self.history.forwarding_class_at(sent_at);
-        shares.per_pod_request_shares().iter().filter(move |share| self.share_uses_target(share, class))
+        shares.per_pod_request_shares().iter().filter(move |share| self.requests_pass_through_lb_target(share, class))
     }
 
-    fn share_uses_target(&self, share: &RequestShare, class: Option<ClassId>) -> bool {
+    fn requests_pass_through_lb_target(&self, share: &PodRequestFraction, class: Option<ClassId>) -> bool {
         match (self.target, share.via) {
             (LbTarget::Node(node), LbEntryTarget::Node(other)) => node == other,
             (LbTarget::Node(_), LbEntryTarget::Class(id)) => class == Some(id),
@@ -181,25 +181,26 @@ impl LbTargetRequestFilter {
     }
 
     pub(super) fn request_fraction_via_target(&self, interval: &InFlightRequestBatch) -> f64 {
-        self.request_shares_via_target(&interval.shares, interval.requests.from)
-            .map(|share| share.fraction / f64::from(lb_target_count_of_share(share, interval)))
+        self.pod_fractions_via_lb_target(&interval.shares, interval.requests.from)
+            .map(|share| share.fraction / f64::from(count_lb_targets_carrying(share, interval)))
             .sum()
     }
 
     pub(super) fn remove_target_requests_from(&self, interval: &mut InFlightRequestBatch) {
-        if self.request_shares_via_target(&interval.shares, interval.requests.from).next().is_none() {
+        if self.pod_fractions_via_lb_target(&interval.shares, interval.requests.from).next().is_none() {
             return;
         }
         let class = self.history.forwarding_class_at(interval.requests.from);
-        let rest = |share: &RequestShare| {
-            if !self.share_uses_target(share, class) {
+        let rest = |share: &PodRequestFraction| {
+            if !self.requests_pass_through_lb_target(share, class) {
                 return Some(*share);
             }
-            let targets = f64::from(lb_target_count_of_share(share, interval));
-            (targets > 1.0).then(|| RequestShare { fraction: share.fraction - share.fraction / targets, ..*share })
+            let targets = f64::from(count_lb_targets_carrying(share, interval));
+            (targets > 1.0)
+                .then(|| PodRequestFraction { fraction: share.fraction - share.fraction / targets, ..*share })
         };
         interval.shares =
-            TrafficSplit::PerPod(interval.shares.per_pod_request_shares().iter().filter_map(rest).collect());
+            RequestDistribution::PerPod(interval.shares.per_pod_request_shares().iter().filter_map(rest).collect());
         let without = |snapshot: &ForwardingClassSnapshot| {
             let members = snapshot.node_count - u32::from(class == Some(snapshot.id));
             ForwardingClassSnapshot { node_count: members, ..snapshot.clone() }
@@ -210,7 +211,7 @@ impl LbTargetRequestFilter {
 }
 
 /// Returns over how many load balancer targets the requests in `share` were spread when the batch `interval` was sent.
-fn lb_target_count_of_share(share: &RequestShare, interval: &InFlightRequestBatch) -> u32 {
+fn count_lb_targets_carrying(share: &PodRequestFraction, interval: &InFlightRequestBatch) -> u32 {
     match share.via {
         LbEntryTarget::Direct | LbEntryTarget::Node(_) => 1,
         LbEntryTarget::Class(id) => {

@@ -363,7 +363,7 @@ impl Traffic {
         ctx: &mut Ctx<'_>,
     ) {
         // A node's first kube-proxy sync adds a client, which changes the request rate of the clients on all nodes.
-        self.count_requests_for_node((from != Revision(0)).then_some(node), &changes.groups, ctx);
+        self.count_requests_before_node_change((from != Revision(0)).then_some(node), &changes.groups, ctx);
         if self.routing_tables.update_proxy_rules(node, changes, from, to, ctx) {
             let mut draw = ctx.draw(Purpose::ProxySync, self.backends.node_name(node).part(1), to.0);
             ctx.after(NAT_COMMIT_DELAY.sample(&mut draw), Event::Traffic(TrafficEvent::Forwards { node }));
@@ -373,16 +373,16 @@ impl Traffic {
         changes.groups.retain(|id| {
             let group = &mut self.groups[*id];
             let is_unaffected = group.depends_only_on_endpoints(ctx)
-                && routing.last_sync_kept_destinations(node, group.app)
+                && routing.last_sync_kept_backend_pods(node, group.app)
                 || group.depends_only_on_lb_forwarding(ctx) && !reclassified.contains(&group.app);
             from == Revision(0)
-                || !is_unaffected && !group.apply_proxy_sync_to_even_split(node, from, to, routing, backends, ctx)
+                || !is_unaffected && !group.sync_equal_pod_fractions_with_proxy(node, from, to, routing, backends, ctx)
         });
         self.recompute_connect_odds_for_node(Some(node), &changes.groups, ctx);
     }
     fn on_nat_table_committed(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let ProxyRuleChanges { apps, groups, .. } = self.routing_tables.changes_awaiting_nat_commit(node);
-        self.count_requests_for_node(Some(node), &groups, ctx);
+        self.count_requests_before_node_change(Some(node), &groups, ctx);
         self.routing_tables.commit_nat_table(node);
         for app in apps {
             self.reclassify_node_target(node, app, ctx);
@@ -454,7 +454,7 @@ impl Traffic {
     /// Whether any client will still start or stop hitting stale conntrack entries after `now`.
     pub(crate) fn has_pending_conntrack_changes(&self, now: Time) -> bool {
         self.groups.iter().any(|group| {
-            group.clients.iter().any(|client| client.stale_conntrack.next_misrouting_change_at(now).is_some())
+            group.clients.iter().any(|client| client.stale_conntrack.next_misrouting_start_or_end(now).is_some())
         })
     }
     /// Returns the current request rate, error rate and latency of a ReplicaSet's pods, or `None` if they get no
@@ -473,9 +473,14 @@ impl Traffic {
         process.is_some_and(|process| process.generation() == generation && process.stage != ProcessStage::None)
     }
     fn count_requests_until_now(&mut self, groups: &[GroupId], ctx: &mut Ctx<'_>) {
-        self.count_requests_for_node(None, groups, ctx);
+        self.count_requests_before_node_change(None, groups, ctx);
     }
-    fn count_requests_for_node(&mut self, changed_node: Option<NodeId>, groups: &[GroupId], ctx: &mut Ctx<'_>) {
+    fn count_requests_before_node_change(
+        &mut self,
+        changed_node: Option<NodeId>,
+        groups: &[GroupId],
+        ctx: &mut Ctx<'_>,
+    ) {
         for id in groups.iter().copied() {
             self.groups[id].count_requests_until_now(changed_node, &self.backends, &mut self.ledgers[id], ctx);
         }

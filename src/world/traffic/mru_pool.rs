@@ -17,7 +17,7 @@ use super::connections::{
     RequestCount, assign_failure_causes,
 };
 use super::numeric::failures_before_success;
-use super::time_at_risk::LossRisk;
+use super::time_at_risk::PodAndLossCause;
 use crate::engine::Draw;
 use crate::world::messages::fact::LossCause;
 
@@ -26,7 +26,7 @@ const MAX_CONNECTIONS_OPENED_ONE_BY_ONE: u64 = 256;
 /// New pooled connections are sampled in at most this many batches, which interleaves their pods in the pool.
 const MAX_NEW_CONNECTION_BATCHES: u64 = 32;
 /// Maximum number of connection groups that a pool keeps in order of use. Older ones are merged by destination.
-const MAX_MRU_ORDERED_POOL_ENTRIES: usize = 256;
+const MAX_RECENCY_ORDERED_CONNECTION_GROUPS: usize = 256;
 
 impl ConnectionPool {
     /// Returns each group of connections with the fraction of requests that it carries, most recently used first.
@@ -35,8 +35,8 @@ impl ConnectionPool {
         busy: &'a BusyConnectionDistribution,
     ) -> impl Iterator<Item = (&'a OpenConnectionGroup, f64)> + 'a {
         self.open.iter().scan(0, |before, open| {
-            let share = busy.request_share_of_recent_connections(*before + open.count)
-                - busy.request_share_of_recent_connections(*before);
+            let share = busy.fraction_on_most_recent_connections(*before + open.count)
+                - busy.fraction_on_most_recent_connections(*before);
             *before += open.count;
             Some((open, share))
         })
@@ -119,7 +119,7 @@ impl ConnectionPool {
             outcome.lost.extend(tried.into_iter().filter(|((_, loss), ..)| *loss != LossCause::BlackHole));
         }
         outcome.expected_attempts = tries.expected_total;
-        self.open_mru_connections(tries.added_to_pool, connect_odds, backends, draw);
+        self.open_connections_as_most_recent(tries.added_to_pool, connect_odds, backends, draw);
     }
     /// Opens many connections in one step if the pool is far too small, because nearly every request then opens one.
     /// Returns how many of `requests` remain to be sent.
@@ -146,7 +146,7 @@ impl ConnectionPool {
         (attempts.added_to_pool, attempts.not_added_to_pool, *open_count) = (missing, fails, *open_count + missing);
         requests - missing - fails
     }
-    pub(super) fn open_mru_connections(
+    pub(super) fn open_connections_as_most_recent(
         &mut self,
         count: u64,
         connect_odds: &ConnectOutcomes,
@@ -168,7 +168,7 @@ impl ConnectionPool {
             mixed.append(&mut opened.open);
         }
         mixed.append(&mut self.open);
-        let rest = mixed.split_off(mixed.len().min(MAX_MRU_ORDERED_POOL_ENTRIES));
+        let rest = mixed.split_off(mixed.len().min(MAX_RECENCY_ORDERED_CONNECTION_GROUPS));
         self.open = mixed;
         for OpenConnectionGroup { path, count, is_half_open } in rest {
             match self.open.iter_mut().rfind(|open| (open.path, open.is_half_open) == (path, is_half_open)) {
@@ -180,7 +180,7 @@ impl ConnectionPool {
     /// Closes connections that reached the idle timeout during an interval with `expected_requests` expected requests.
     fn close_idle_connections(&mut self, expected_requests: f64, busy: &BusyConnectionDistribution, draw: &mut Draw) {
         let mut open: u64 = self.open_count();
-        if open < 2 || draw.unit() >= busy.send_time_as_idle_timeout_fraction(expected_requests) {
+        if open < 2 || draw.unit() >= busy.idle_timeouts_needed_to_send(expected_requests) {
             return;
         }
         let enough = busy.sample_pool_size(draw.unit()).max(1);
@@ -213,7 +213,7 @@ impl ConnectionPool {
                 return (CheckoutResult::Failed((Some(path.pod), loss)), 1.0);
             }
         }
-        let waits = |(_, loss): LossRisk| others_hold_connections && loss == LossCause::BlackHole;
+        let waits = |(_, loss): PodAndLossCause| others_hold_connections && loss == LossCause::BlackHole;
         let lost: f64 = connect_odds.failures.iter().filter(|(risk, _)| !waits(*risk)).map(|(_, share)| share).sum();
         match connect_odds.sample_outcome(draw.unit()) {
             Ok(path) => (CheckoutResult::Acquired(path), lost),

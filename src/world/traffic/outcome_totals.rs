@@ -7,16 +7,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::client::{ClientLocation, ClientRequestOutcomes};
-use super::request_shares::{RequestShare, RequestShareMultiset};
-use super::time_at_risk::LossRisk;
+use super::request_shares::{PodRequestFraction, PodRequestFractionCounts};
+use super::time_at_risk::PodAndLossCause;
 use crate::world::ids::NodeId;
 
 /// The probabilities that requests succeed or are lost, summed over a group of identical clients.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ClientOutcomeTotals {
-    shares: RequestShareMultiset,
-    failure_counts: BTreeMap<(LossRisk, u64), u64>,
-    risk_counts: BTreeMap<LossRisk, u64>,
+    shares: PodRequestFractionCounts,
+    failure_counts: BTreeMap<(PodAndLossCause, u64), u64>,
+    risk_counts: BTreeMap<PodAndLossCause, u64>,
     failing_client_count: usize,
     connectable_client_count: usize,
     changing_clients: BTreeSet<ClientLocation>,
@@ -32,7 +32,7 @@ impl ClientOutcomeTotals {
     ) {
         if old != new {
             self.shares.replace(&old.request_shares, &new.request_shares);
-            self.subtract_client_failure_counts(location, old);
+            self.remove_client_from_failure_totals(location, old);
             self.add_client(location, new);
         }
     }
@@ -54,9 +54,9 @@ impl ClientOutcomeTotals {
     }
     pub(super) fn remove_client(&mut self, location: ClientLocation, contribution: &ClientRequestOutcomes) {
         self.shares.replace(&contribution.request_shares, &[]);
-        self.subtract_client_failure_counts(location, contribution);
+        self.remove_client_from_failure_totals(location, contribution);
     }
-    fn subtract_client_failure_counts(&mut self, location: ClientLocation, contribution: &ClientRequestOutcomes) {
+    fn remove_client_from_failure_totals(&mut self, location: ClientLocation, contribution: &ClientRequestOutcomes) {
         for (risk, share) in &contribution.failures {
             decrement_count(&mut self.failure_counts, &(*risk, share.to_bits()));
         }
@@ -74,7 +74,7 @@ impl ClientOutcomeTotals {
     }
 
     /// Whether sending requests can change no client's state, such as its connection pool.
-    pub(super) fn is_unchanged_by_requests(&self) -> bool {
+    pub(super) fn requests_change_no_client_state(&self) -> bool {
         self.changing_clients.is_empty() && self.refilling_clients.is_empty()
     }
     pub(super) fn connections_always_succeed(&self) -> bool {
@@ -99,10 +99,10 @@ impl ClientOutcomeTotals {
     }
     /// Returns each way in which a new connection fails, with its probability summed over the clients. Leaves out the
     /// clients that `clients_with_varying_outcomes` returns.
-    pub(super) fn connect_failure_probabilities(&self) -> impl Iterator<Item = (LossRisk, f64)> + '_ {
+    pub(super) fn connect_failure_probabilities(&self) -> impl Iterator<Item = (PodAndLossCause, f64)> + '_ {
         self.failure_counts.iter().map(|((risk, share), count)| (*risk, f64::from_bits(*share) * *count as f64))
     }
-    pub(super) fn loss_risks(&self) -> Vec<LossRisk> {
+    pub(super) fn possible_loss_causes(&self) -> Vec<PodAndLossCause> {
         if self.risk_counts.is_empty() { Vec::new() } else { self.risk_counts.keys().copied().collect() }
     }
     /// Whether every request fails for all `clients` clients. Returns `false` if there are none.
@@ -112,7 +112,7 @@ impl ClientOutcomeTotals {
     pub(super) fn any_client_can_connect(&self) -> bool {
         self.connectable_client_count > 0
     }
-    pub(super) fn request_shares(&mut self) -> Arc<[RequestShare]> {
+    pub(super) fn request_shares(&mut self) -> Arc<[PodRequestFraction]> {
         self.shares.request_shares()
     }
 }

@@ -17,11 +17,11 @@ use crate::world::tables::serving::Serving;
 use crate::world::tables::targets::LbTarget;
 
 /// Upper bound on how long a draining process waits to announce its shutdown on every connection.
-const MAX_SHUTDOWN_ANNOUNCE_TIME: Span = Span::mins(60);
+const MAX_CONNECTION_DRAIN_TIME: Span = Span::mins(60);
 /// The longest time that a draining process sends `Connection: close` to clients with unbounded connection pools. Those
 /// keep spare connections idle for minutes, and a server closes idle connections instead of waiting for them.
 /// Source: rollproof's measurement of a Go server that sent `Connection: close` for 2 s and lost no request.
-const MRU_POOL_SHUTDOWN_WAIT: Span = Span::secs(2);
+const UNBOUNDED_POOL_DRAIN_TIME: Span = Span::secs(2);
 
 impl Traffic {
     /// Applies `interruption` to the pod's connections, then moves its process and IP address to the new state.
@@ -55,7 +55,7 @@ impl Traffic {
             self.leave_connections_half_open(pod);
         }
         for id in groups {
-            if !self.groups[id].even_traffic_split_stays_valid(pod, &self.backends) {
+            if !self.groups[id].pod_fractions_stay_equal(pod, &self.backends) {
                 self.recompute_connect_outcomes(&[id], ctx);
             }
         }
@@ -114,7 +114,7 @@ impl Traffic {
         let (name, number) = (ctx.store.pods().name(pod), process.generation());
         let serving = if process.serving == Serving::Silent { Serving::Refusing } else { process.serving };
         self.transition_pod_process(pod, ProcessStage::Starting, serving, None, ctx);
-        let profile = self.backends.serving_profile(pod);
+        let profile = self.backends.serving_behaviour_of(pod);
         if !profile.never_listens && !self.apps_failing_to_listen.contains(&profile.app) {
             self.schedule_listener_start(pod, name, number, ctx);
         }
@@ -136,7 +136,7 @@ impl Traffic {
         }
         for pod in ctx.store.pods_of(app).to_vec() {
             let Some(process) = self.backends.pods.get(pod).copied() else { continue };
-            if process.stage == ProcessStage::Starting && !self.backends.serving_profile(pod).never_listens {
+            if process.stage == ProcessStage::Starting && !self.backends.serving_behaviour_of(pod).never_listens {
                 self.schedule_listener_start(pod, ctx.store.pods().name(pod), process.generation(), ctx);
             }
         }
@@ -219,7 +219,7 @@ impl Traffic {
             OnSigterm::CloseIdle => self.close_listener(pod, Interruption::CloseListener, ctx),
             OnSigterm::Drain => {
                 let is_last_used = |group: &ClientGroup| ctx.spec.groups[group.id].connections == Connections::LastUsed;
-                let last_used = self.sample_drain_time(pod, is_last_used, ctx).min(MRU_POOL_SHUTDOWN_WAIT);
+                let last_used = self.sample_drain_time(pod, is_last_used, ctx).min(UNBOUNDED_POOL_DRAIN_TIME);
                 let wait = self.sample_drain_time(pod, |group| !is_last_used(group), ctx).max(last_used);
                 let announce = Some(Interruption::AnnounceClose);
                 self.transition_pod_process(pod, ProcessStage::Draining, Serving::Leaving, announce, ctx);
@@ -231,9 +231,9 @@ impl Traffic {
     /// Stops accepting connections and schedules the exit after the last response. Open streams block the exit until
     /// SIGKILL.
     pub(super) fn close_listener(&mut self, pod: PodId, interruption: Interruption, ctx: &mut Ctx<'_>) {
-        let (process, profile) = (self.backends.pods[pod], self.backends.serving_profile(pod));
+        let (process, profile) = (self.backends.pods[pod], self.backends.serving_behaviour_of(pod));
         let app = &ctx.spec.apps[profile.app];
-        let (proxied, proxied_wait) = self.proxied_groups_and_drain_time(pod, ctx);
+        let (proxied, proxied_wait) = self.in_flight_proxied_requests(pod, ctx);
         let of_app = || {
             self.groups_by_target_app[profile.app]
                 .iter()
@@ -259,7 +259,7 @@ impl Traffic {
 
     /// Returns the client groups whose requests the pod proxies to a backend, and the time until their last proxied
     /// request completes.
-    fn proxied_groups_and_drain_time(&self, pod: PodId, ctx: &Ctx<'_>) -> (Vec<GroupId>, Span) {
+    fn in_flight_proxied_requests(&self, pod: PodId, ctx: &Ctx<'_>) -> (Vec<GroupId>, Span) {
         let (process, app) = (self.backends.pods[pod], self.backends.workload_of(pod));
         let passes = |id: &&GroupId| self.groups[**id].proxy_tier.is_some() && self.groups[**id].app == app;
         let passing: Vec<GroupId> = self.groups_by_target_app[app].iter().filter(passes).copied().collect();
@@ -268,7 +268,7 @@ impl Traffic {
             let name = ctx.store.pods().name(pod).with(group.name);
             let mut draw = ctx.draw(Purpose::InFlight, name, u64::from(process.generation()));
             let time = group.first_serving_pod().map(|pod| {
-                group.end_to_end_times(pod, &self.backends, ctx).for_cpu_contention(self.backends.cpus_contended)
+                group.end_to_end_latencies(pod, &self.backends, ctx).for_cpu_contention(self.backends.cpus_contended)
             });
             time.map_or(Span::ZERO, |time| time.time_to_last_response(group.request_rate_to(pod), draw.unit()))
         });
@@ -353,7 +353,7 @@ impl Traffic {
             .collect();
         self.backends.set_host_state(node, now);
         if before.powered && !now.powered {
-            self.routing_tables.forget_node_rules(node);
+            self.routing_tables.forget_kube_proxy_rules_of(node);
             for pod in pods {
                 self.backends.pods[pod].stage = ProcessStage::None;
                 self.backends.pods[pod].bump_generation();
@@ -377,7 +377,7 @@ impl Traffic {
             .map(|id| &self.groups[*id])
             .filter(|it| includes_group(it));
         let loads: Vec<(u64, f64)> =
-            groups.flat_map(|group| group.connection_loads_to(pod)).filter(|(_, rate)| *rate > 0.0).collect();
+            groups.flat_map(|group| group.keep_alive_load_to_pod(pod)).filter(|(_, rate)| *rate > 0.0).collect();
         if loads.is_empty() {
             return Span::ZERO;
         }
@@ -395,10 +395,10 @@ impl Traffic {
         let requests = -libm::log(-libm::expm1(log_uniform / connections as f64));
         let bounds = loads
             .iter()
-            .map(|(_, rate)| ((requests / rate * 1e9) as u64).min(MAX_SHUTDOWN_ANNOUNCE_TIME.as_nanos() - 1));
+            .map(|(_, rate)| ((requests / rate * 1e9) as u64).min(MAX_CONNECTION_DRAIN_TIME.as_nanos() - 1));
         let low = bounds.clone().min().filter(|low| !all_announced(Span::nanos(*low))).map_or(0, |low| low + 1);
         let high = bounds.max().map(|high| high + 1).filter(|high| all_announced(Span::nanos(*high)));
-        let high = high.unwrap_or(MAX_SHUTDOWN_ANNOUNCE_TIME.as_nanos());
+        let high = high.unwrap_or(MAX_CONNECTION_DRAIN_TIME.as_nanos());
         Span::nanos(bisect(low, high, |nanos| !all_announced(Span::nanos(nanos))))
     }
 }

@@ -8,9 +8,9 @@ use super::backends::{Backends, ConnectResponse};
 use super::client::Client;
 use super::connect_outcomes::{ConnectOutcomes, ConnectionPath};
 use super::in_flight_outcome::{InFlightOutcome, Interruption, RequestStage};
-use super::request_shares::RequestShare;
+use super::request_shares::PodRequestFraction;
 use super::routing_tables::{EndpointView, RoutingTables};
-use super::time_at_risk::LossRisk;
+use super::time_at_risk::PodAndLossCause;
 use crate::base::Span;
 use crate::world::ids::{AppId, GroupId, PodId};
 use crate::world::messages::effects::Ctx;
@@ -19,7 +19,7 @@ use crate::world::spec::RouterSpec;
 
 /// The proxying workload (an ingress controller or frontend) that client requests pass through.
 #[derive(Clone, Debug)]
-pub(super) struct ProxyTier {
+pub(super) struct ProxyInFrontOfBackend {
     /// The backend workload that finally answers the requests.
     pub(super) backend_app: AppId,
     /// Time from sending a request until it reaches the backend pod: two network hops plus the proxying pod's latency.
@@ -32,11 +32,16 @@ pub(super) struct ProxyTier {
     timeout: Span,
 }
 
-impl ProxyTier {
-    pub(super) fn new(proxy_workload: AppId, backend_workload: AppId, timeout: Span, ctx: &Ctx<'_>) -> ProxyTier {
+impl ProxyInFrontOfBackend {
+    pub(super) fn new(
+        proxy_workload: AppId,
+        backend_workload: AppId,
+        timeout: Span,
+        ctx: &Ctx<'_>,
+    ) -> ProxyInFrontOfBackend {
         let app = &ctx.spec.apps[proxy_workload];
         let delay = ctx.spec.timings.network.median();
-        ProxyTier {
+        ProxyInFrontOfBackend {
             backend_app: backend_workload,
             delay_to_backend: delay * 2 + app.latency.median(),
             outcomes_by_proxy_pod: Vec::new(),
@@ -88,7 +93,10 @@ impl ProxyTier {
             }
             Some(router) => {
                 routing.track_ingress_routes(proxy_pod, self.backend_app, group, ctx);
-                match routing.ingress_endpoint_view(proxy_pod, self.backend_app).filter(|view| view.is_synced()) {
+                match routing
+                    .ingress_endpoint_view(proxy_pod, self.backend_app)
+                    .filter(|view| view.has_synced_endpoints())
+                {
                     // An ingress controller that has not synced any endpoints yet answers with 503.
                     None => always_fails(LossCause::NoEndpoint),
                     Some(view) => ingress_connect_outcomes(proxy_pod, view, router, self.timeout, backends),
@@ -108,14 +116,14 @@ impl ProxyTier {
 
     /// Converts the fractions of requests that reach each proxy pod into the fractions that reach each backend pod.
     /// Also returns the fractions that the proxy pods fail to forward.
-    pub(super) fn backend_shares_and_losses(
+    pub(super) fn backend_fractions_and_losses(
         &self,
-        shares: &[RequestShare],
-    ) -> (Vec<RequestShare>, Vec<(LossRisk, f64)>) {
+        shares: &[PodRequestFraction],
+    ) -> (Vec<PodRequestFraction>, Vec<(PodAndLossCause, f64)>) {
         let (mut onward, mut lost) = (Vec::new(), Vec::new());
         for share in shares {
             let Some(outcomes) = self.connect_outcomes_of(share.pod) else { continue };
-            onward.extend(outcomes.successes.iter().map(|(path, part)| RequestShare {
+            onward.extend(outcomes.successes.iter().map(|(path, part)| PodRequestFraction {
                 via: share.via,
                 proxy_pod: Some(share.pod),
                 pod: path.pod,

@@ -30,7 +30,7 @@ impl Traffic {
 
 impl Backends {
     pub(super) fn error_response_fraction(&self, pod: PodId) -> f64 {
-        let profile = self.serving_profile(pod);
+        let profile = self.serving_behaviour_of(pod);
         if self.availability.get(&profile.app).is_some_and(|access| access.pod_rejects_requests(pod)) {
             1.0
         } else {

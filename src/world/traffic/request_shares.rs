@@ -7,7 +7,7 @@ use crate::world::ids::{NodeId, PodId};
 
 /// The fraction of a client group's answered requests that goes to a pod, optionally through a load balancer target.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct RequestShare {
+pub(super) struct PodRequestFraction {
     pub(super) via: LbEntryTarget,
     /// The ingress controller or frontend pod that these requests pass through, if any.
     pub(super) proxy_pod: Option<PodId>,
@@ -15,7 +15,7 @@ pub(super) struct RequestShare {
     pub(super) fraction: f64,
 }
 
-impl RequestShare {
+impl PodRequestFraction {
     pub(super) fn goes_to_or_via_pod(&self, pod: PodId) -> bool {
         self.pod == pod || self.proxy_pod == Some(pod)
     }
@@ -23,19 +23,19 @@ impl RequestShare {
 
 /// How a client group's answered requests are distributed over pods.
 #[derive(Clone, Debug)]
-pub(super) enum TrafficSplit {
+pub(super) enum RequestDistribution {
     /// An explicit fraction of the requests for each pod.
-    PerPod(Arc<[RequestShare]>),
+    PerPod(Arc<[PodRequestFraction]>),
     /// Equal shares: for each client, the fraction of the group's requests that it sends to each of its endpoints.
     Even(Arc<[f64]>),
 }
 
-impl TrafficSplit {
+impl RequestDistribution {
     /// Returns each pod's fraction of the requests, or an empty slice if only one fraction per client is stored.
-    pub(super) fn per_pod_request_shares(&self) -> &[RequestShare] {
+    pub(super) fn per_pod_request_shares(&self) -> &[PodRequestFraction] {
         match self {
-            TrafficSplit::PerPod(shares) => shares,
-            TrafficSplit::Even(_) => &[],
+            RequestDistribution::PerPod(shares) => shares,
+            RequestDistribution::Even(_) => &[],
         }
     }
 }
@@ -43,35 +43,35 @@ impl TrafficSplit {
 /// The fraction of one client's requests that goes to a pod, optionally through a load balancer target. Packed into one
 /// integer that sorts by target, then pod, then fraction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct PackedRequestShare(u128);
+pub(super) struct PackedPodRequestFraction(u128);
 
 /// In a packed load balancer target, this bit marks the id of a group of nodes instead of one node's id.
 const LB_TARGET_CLASS_FLAG_BIT: u32 = 1 << 31;
 
-impl PackedRequestShare {
-    pub(super) fn new(via: LbEntryTarget, pod: PodId, share: f64) -> PackedRequestShare {
+impl PackedPodRequestFraction {
+    pub(super) fn new(via: LbEntryTarget, pod: PodId, share: f64) -> PackedPodRequestFraction {
         let target = match via {
             LbEntryTarget::Direct => 0,
             LbEntryTarget::Node(node) => node.0 + 1,
             LbEntryTarget::Class(class) => LB_TARGET_CLASS_FLAG_BIT | class.0,
         };
-        PackedRequestShare(u128::from(target) << 96 | u128::from(pod.0) << 64 | u128::from(share.to_bits()))
+        PackedPodRequestFraction(u128::from(target) << 96 | u128::from(pod.0) << 64 | u128::from(share.to_bits()))
     }
 
     /// Returns the upper 64 bits, which identify the load balancer target and the pod.
-    fn target_and_pod_key(self) -> u64 {
+    fn lb_target_and_pod_bits(self) -> u64 {
         (self.0 >> 64) as u64
     }
 
     /// Unpacks the value and multiplies its fraction of requests by `count`, the number of clients that have this
     /// value.
-    fn combined_share(self, count: u32) -> RequestShare {
+    fn unpack_scaled_by(self, count: u32) -> PodRequestFraction {
         let via = match (self.0 >> 96) as u32 {
             0 => LbEntryTarget::Direct,
             node @ ..LB_TARGET_CLASS_FLAG_BIT => LbEntryTarget::Node(NodeId(node - 1)),
             class => LbEntryTarget::Class(ClassId(class - LB_TARGET_CLASS_FLAG_BIT)),
         };
-        RequestShare {
+        PodRequestFraction {
             via,
             proxy_pod: None,
             pod: PodId((self.0 >> 64) as u32),
@@ -82,62 +82,63 @@ impl PackedRequestShare {
 
 /// Counts how many of a group's clients send each exact fraction of their requests to each pod.
 #[derive(Clone, Debug, Default)]
-pub(super) struct RequestShareMultiset {
-    share_counts: Vec<(PackedRequestShare, u32)>,
+pub(super) struct PodRequestFractionCounts {
+    share_counts: Vec<(PackedPodRequestFraction, u32)>,
     /// Cached result of `request_shares()`. Cleared when any client's per-pod request fractions change.
-    cached_shares: Option<Arc<[RequestShare]>>,
+    cached_shares: Option<Arc<[PodRequestFraction]>>,
 }
 
-impl RequestShareMultiset {
+impl PodRequestFractionCounts {
     /// Replaces one client's per-pod request fractions; both slices must be sorted. Adding or removing an endpoint
     /// changes all of a client's fractions, so the list is rebuilt in one pass.
-    pub(super) fn replace(&mut self, mut old: &[PackedRequestShare], mut new: &[PackedRequestShare]) {
+    pub(super) fn replace(&mut self, mut old: &[PackedPodRequestFraction], mut new: &[PackedPodRequestFraction]) {
         if old == new {
             return;
         }
         self.cached_shares = None;
-        let counted = |same: &[PackedRequestShare]| (same[0], same.len() as u32);
+        let counted = |same: &[PackedPodRequestFraction]| (same[0], same.len() as u32);
         let is_alone = self.share_counts.len() == old.len() && self.share_counts.iter().all(|(_, count)| *count == 1);
         if is_alone {
             self.share_counts.clear();
-            return self.share_counts.extend(new.chunk_by(PackedRequestShare::eq).map(counted));
+            return self.share_counts.extend(new.chunk_by(PackedPodRequestFraction::eq).map(counted));
         }
         let mut all = Vec::with_capacity(self.share_counts.len() + new.len());
         for &(share, count) in &self.share_counts {
             while let Some(&first) = new.first().filter(|first| **first < share) {
-                all.push((first, take_equal_request_shares(&mut new, first)));
+                all.push((first, take_leading_duplicates(&mut new, first)));
             }
-            let count = count + take_equal_request_shares(&mut new, share) - take_equal_request_shares(&mut old, share);
+            let count = count + take_leading_duplicates(&mut new, share) - take_leading_duplicates(&mut old, share);
             if count > 0 {
                 all.push((share, count));
             }
         }
-        all.extend(new.chunk_by(PackedRequestShare::eq).map(counted));
+        all.extend(new.chunk_by(PackedPodRequestFraction::eq).map(counted));
         self.share_counts = all;
     }
 
     /// Returns the distribution of answered requests by load balancer target and pod. The fractions sum to 1.
-    pub(super) fn request_shares(&mut self) -> Arc<[RequestShare]> {
-        self.cached_shares.get_or_insert_with(|| normalized_shares(&self.share_counts)).clone()
+    pub(super) fn request_shares(&mut self) -> Arc<[PodRequestFraction]> {
+        self.cached_shares.get_or_insert_with(|| normalized_pod_fractions(&self.share_counts)).clone()
     }
 }
 
-fn normalized_shares(counted: &[(PackedRequestShare, u32)]) -> Arc<[RequestShare]> {
-    let routes = || counted.chunk_by(|(one, _), (other, _)| one.target_and_pod_key() == other.target_and_pod_key());
-    let part = |route: &[(PackedRequestShare, u32)]| {
-        route.iter().map(|(share, count)| share.combined_share(*count).fraction).sum::<f64>()
+fn normalized_pod_fractions(counted: &[(PackedPodRequestFraction, u32)]) -> Arc<[PodRequestFraction]> {
+    let routes =
+        || counted.chunk_by(|(one, _), (other, _)| one.lb_target_and_pod_bits() == other.lb_target_and_pod_bits());
+    let part = |route: &[(PackedPodRequestFraction, u32)]| {
+        route.iter().map(|(share, count)| share.unpack_scaled_by(*count).fraction).sum::<f64>()
     };
     let (count, all) = routes().fold((0, 0.0), |(count, all), route| (count + 1, all + part(route)));
     let mut routes = routes();
     // Iterating over a range has a known length, which lets `collect` fill the `Arc` without a temporary `Vec`.
     let next_share = |_: usize| {
         let route = routes.next().unwrap_or(counted);
-        RequestShare { fraction: part(route) / all, ..route[0].0.combined_share(1) }
+        PodRequestFraction { fraction: part(route) / all, ..route[0].0.unpack_scaled_by(1) }
     };
     (0..count).map(next_share).collect()
 }
 
-fn take_equal_request_shares(shares: &mut &[PackedRequestShare], share: PackedRequestShare) -> u32 {
+fn take_leading_duplicates(shares: &mut &[PackedPodRequestFraction], share: PackedPodRequestFraction) -> u32 {
     let count = shares.iter().take_while(|other| **other == share).count();
     *shares = &shares[count..];
     count as u32
@@ -149,13 +150,13 @@ mod tests {
 
     #[test]
     fn request_shares_reflect_only_the_current_clients() {
-        let flow = |pod, share| PackedRequestShare::new(LbEntryTarget::Direct, PodId(pod), share);
+        let flow = |pod, share| PackedPodRequestFraction::new(LbEntryTarget::Direct, PodId(pod), share);
         let (even, moved) = ([flow(1, 0.5), flow(2, 0.5)], [flow(0, 0.25), flow(0, 0.25), flow(2, 0.5)]);
-        let mut flows = RequestShareMultiset::default();
+        let mut flows = PodRequestFractionCounts::default();
         flows.replace(&[], &even);
         flows.replace(&[], &even);
         flows.replace(&even, &moved);
-        let parts = |flows: &mut RequestShareMultiset| {
+        let parts = |flows: &mut PodRequestFractionCounts| {
             flows.request_shares().iter().map(|share| (share.pod.0, share.fraction)).collect::<Vec<_>>()
         };
         assert_eq!(parts(&mut flows), [(0, 0.25), (1, 0.25), (2, 0.5)]);

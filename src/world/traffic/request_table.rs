@@ -110,7 +110,7 @@ impl SingleRequests {
         };
         self.slots.iter().any(|slot| slot.request.as_ref().is_some_and(holds))
     }
-    pub(super) fn take_oldest_connecting(&mut self, location: ClientLocation) -> Option<SingleRequest> {
+    pub(super) fn take_oldest_awaiting_connection(&mut self, location: ClientLocation) -> Option<SingleRequest> {
         let opening = |slot: &RequestSlot| {
             slot.request.filter(|it| it.location == location && matches!(it.state, SingleRequestState::Connecting(_)))
         };

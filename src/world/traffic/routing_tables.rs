@@ -117,7 +117,7 @@ impl EndpointView {
             ..EndpointView::for_ingress_controller(app, at, pods, ctx)
         }
     }
-    pub(super) fn is_synced(&self) -> bool {
+    pub(super) fn has_synced_endpoints(&self) -> bool {
         self.synced
     }
     /// Calls `visit` with each eligible endpoint and its fraction of new connections. `pod_filter` filters the pods.
@@ -187,7 +187,7 @@ impl EndpointView {
         self.endpoints.len()
     }
     /// Returns the terminating endpoints that kube-proxy knows but does not choose, because there are ready ones.
-    pub(super) fn unused_terminating_pods(&self) -> impl Iterator<Item = PodId> + '_ {
+    pub(super) fn terminating_pods_not_routed_to(&self) -> impl Iterator<Item = PodId> + '_ {
         let are_unused =
             self.falls_back_to_terminating && self.endpoints.iter().any(|(_, endpoint)| *endpoint == Endpoint::Ready);
         let unused =
@@ -288,7 +288,7 @@ impl RoutingTables {
         }
     }
     /// Discards the kube-proxy rules of a node that has lost power. They are rebuilt when next needed.
-    pub(super) fn forget_node_rules(&mut self, node: NodeId) {
+    pub(super) fn forget_kube_proxy_rules_of(&mut self, node: NodeId) {
         for app in std::mem::take(self.nodes.entry(node, NodeProxyRuleIndex::default())).apps.iter() {
             self.rules[app].remove(&node);
         }
@@ -371,7 +371,7 @@ impl RoutingTables {
         gains_first
     }
     /// Whether the node's new connections to the workload go to the same pods as before the last kube-proxy sync.
-    pub(super) fn last_sync_kept_destinations(&self, node: NodeId, app: AppId) -> bool {
+    pub(super) fn last_sync_kept_backend_pods(&self, node: NodeId, app: AppId) -> bool {
         self.tracked_proxy_rules(node, app).is_some_and(|kept| kept.last_sync_kept_destinations)
     }
     /// Returns the workloads, and their client groups, for which the node's kube-proxy has committed the iptables

@@ -119,7 +119,7 @@ impl ServiceTimes {
     pub(super) fn with_timeout_reduced_by(self, waited: Span) -> ServiceTimes {
         ServiceTimes(self.0.map(|time| time.with_timeout_reduced_by(waited)))
     }
-    pub(super) fn max_in_flight(self) -> Span {
+    pub(super) fn max_time_in_flight(self) -> Span {
         self.0[0].max_time_in_flight().max(self.0[1].max_time_in_flight())
     }
 }

@@ -16,7 +16,7 @@ use super::ledger::RequestTotals;
 use super::mode::RequestMode;
 use super::request_table::{SingleRequest, SingleRequestState};
 use super::service_time::service_time_dist;
-use super::time_at_risk::LossRisk;
+use super::time_at_risk::PodAndLossCause;
 use crate::base::{Ratio, Span};
 use crate::engine::Generation;
 use crate::world::ids::{GroupId, NodeId, PodId};
@@ -186,7 +186,7 @@ impl ClientGroup {
         let held = (spec.connections == Connections::LastUsed).then_some(path);
         let request = SingleRequest { path: held, proxy_pod: front, routing_node: path.via, ..request };
         let Some(limit) = ctx.spec.apps[self.backend_workload()].concurrency else {
-            let lasting = self.sample_service_time(pod, request, backends, ctx) + self.proxy_tier_latency(ctx);
+            let lasting = self.sample_service_time(pod, request, backends, ctx) + self.proxy_pod_latency(ctx);
             if lasting > timeout {
                 ledger.in_flight -= 1;
                 ledger.abandoned += 1;
@@ -214,7 +214,7 @@ impl ClientGroup {
         let lasting =
             service_time_dist(&ctx.spec.apps[self.backend_workload()], backends.cpus_contended).sample(&mut draw);
         let warm_up_factor = if backends.pods[pod].is_at_full_speed() { 1 } else { 2 };
-        lasting * (u64::from(backends.serving_profile(pod).slowdown_factor) * warm_up_factor)
+        lasting * (u64::from(backends.serving_behaviour_of(pod).slowdown_factor) * warm_up_factor)
     }
     /// Starts processing a request on the pod. Returns `false` if the client is no longer waiting for it.
     pub(super) fn start_processing(
@@ -227,7 +227,7 @@ impl ClientGroup {
     ) -> bool {
         let Some(call) = self.single_requests.get(slot_index, generation) else { return false };
         let service_time = self.sample_service_time(pod, call, backends, ctx);
-        let answered_in = service_time + self.proxy_tier_latency(ctx);
+        let answered_in = service_time + self.proxy_pod_latency(ctx);
         let gives_up_at = call.started_at + ctx.spec.groups[self.id].timeout;
         let in_time = ctx.now + answered_in <= gives_up_at;
         if in_time || call.started_at == ctx.now {
@@ -262,7 +262,7 @@ impl ClientGroup {
         if !self.clients[client].pool.try_return_to_pool(path, backends) {
             return;
         }
-        if let Some(waiting) = self.single_requests.take_oldest_connecting(call.location)
+        if let Some(waiting) = self.single_requests.take_oldest_awaiting_connection(call.location)
             && let Some(path) = self.clients[client].pool.pop_most_recent()
         {
             let name = self.name.part(u64::from(waiting.retries_left)).part(1);
@@ -287,7 +287,7 @@ impl ClientGroup {
             SingleRequestState::Queued(pod) => {
                 // Only the time that this request waited in the pod's queue counts as time at risk of dropping
                 // requests.
-                self.time_at_risk.add_period_at_risk(call.started_at, ctx.now);
+                self.time_at_risk.add_request_loss_window(call.started_at, ctx.now);
                 let (group, lasting) = (self.id, ctx.now.since(call.started_at));
                 ctx.note(Fact::Exposed { group, pod: Some(pod), loss: LossCause::Overload, lasting });
                 self.on_attempt_interrupted((Some(pod), LossCause::Overload), call, ledger, ctx);
@@ -320,7 +320,7 @@ impl ClientGroup {
     /// Fails a request after it was sent. `attempt_request` has not added such a loss to the expected losses.
     fn on_attempt_interrupted(
         &mut self,
-        risk: LossRisk,
+        risk: PodAndLossCause,
         request: SingleRequest,
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
@@ -334,7 +334,7 @@ impl ClientGroup {
     /// Handles a failed attempt: schedules a retry if one is allowed, and otherwise counts the request as lost.
     fn on_attempt_failed(
         &mut self,
-        risk: LossRisk,
+        risk: PodAndLossCause,
         request: SingleRequest,
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
@@ -443,7 +443,12 @@ impl ClientGroup {
         }
     }
     /// Fails the in-flight requests of clients on a node that has lost its network link.
-    pub(super) fn fail_single_requests_from(&mut self, node: NodeId, ledger: &mut RequestTotals, ctx: &mut Ctx<'_>) {
+    pub(super) fn fail_single_requests_from_node(
+        &mut self,
+        node: NodeId,
+        ledger: &mut RequestTotals,
+        ctx: &mut Ctx<'_>,
+    ) {
         let is_from_node =
             |call: &SingleRequest| call.location.node() == Some(node) && call.state != SingleRequestState::Failed;
         for call in self.single_requests.take_where(is_from_node) {

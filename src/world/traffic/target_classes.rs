@@ -55,7 +55,7 @@ pub(super) enum LbEntryTarget {
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct NodeTargetState {
+struct LbTargetNodeState {
     /// The id shared by all target nodes that forward to the same pods. `None` while the node is not a target.
     class: Option<ClassId>,
     /// The last time that all in-flight requests through this load balancer target node were interrupted.
@@ -74,7 +74,7 @@ struct ForwardingClassChange {
 pub(super) struct BalancerTargets {
     targets: Vec<LbTarget>,
     classes: IdVec<ClassId, LbForwardingClass>,
-    nodes: IdVec<NodeId, NodeTargetState>,
+    nodes: IdVec<NodeId, LbTargetNodeState>,
     /// The recent times at which target nodes changed how they forward load balancer traffic, oldest first.
     class_changes: VecDeque<ForwardingClassChange>,
     /// The longest time that a request through this load balancer stays in flight. Changes to a node's forwarding that
@@ -86,7 +86,7 @@ pub(super) struct BalancerTargets {
 /// may still be in flight.
 #[derive(Debug, Default)]
 pub(super) struct LbForwardingHistory {
-    membership: NodeTargetState,
+    membership: LbTargetNodeState,
     /// The times at which the node changed how it forwards load balancer traffic, newest first.
     class_changes: Vec<ForwardingClassChange>,
 }
@@ -163,7 +163,7 @@ impl BalancerTargets {
     }
 
     fn move_to_forwarding_class(&mut self, node: NodeId, to: Option<ClassId>, now: Time) {
-        let from = std::mem::replace(&mut self.nodes.entry(node, NodeTargetState::default()).class, to);
+        let from = std::mem::replace(&mut self.nodes.entry(node, LbTargetNodeState::default()).class, to);
         if from == to {
             return;
         }
@@ -177,7 +177,7 @@ impl BalancerTargets {
 
     /// Records that no request sent through this load balancer target node before `now` is in flight any more.
     pub(super) fn mark_requests_interrupted(&mut self, node: NodeId, now: Time) {
-        self.nodes.entry(node, NodeTargetState::default()).last_interrupted_at = now;
+        self.nodes.entry(node, LbTargetNodeState::default()).last_interrupted_at = now;
     }
 
     /// Returns how the node has forwarded load balancer traffic while any request now in flight may have been sent.
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn a_nodes_forwarding_history_is_kept_until_its_requests_are_interrupted() {
+    fn an_lb_target_remembers_past_forwarding_until_its_requests_are_interrupted() {
         let (node, other) = (NodeId(0), NodeId(1));
         let to_pod = || LbNodeForwarding::ToPods(vec![(PodId(7), 1.0)]);
         let mut classes = BalancerTargets::new(Span::secs(1));

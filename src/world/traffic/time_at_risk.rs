@@ -5,27 +5,33 @@ use crate::world::ids::{GroupId, PodId};
 use crate::world::messages::fact::{Fact, LossCause};
 
 /// A way in which a request can be lost: the pod responsible, if any, and the cause.
-pub(super) type LossRisk = (Option<PodId>, LossCause);
+pub(super) type PodAndLossCause = (Option<PodId>, LossCause);
 
 /// Packs the pod and cause into one integer that sorts like the tuple, only faster. Sorting dominates the run time when
 /// many pods are unreachable.
-pub(super) fn loss_risk_sort_key((pod, loss): &LossRisk) -> u64 {
+pub(super) fn pod_and_loss_cause_sort_key((pod, loss): &PodAndLossCause) -> u64 {
     pod.map_or(0, |pod| u64::from(pod.0) + 1) << 8 | *loss as u64
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct TimeAtRisk {
+pub(super) struct RequestLossWindows {
     /// The ways in which a request can currently be lost, sorted.
-    current_risks: Vec<LossRisk>,
+    current_risks: Vec<PodAndLossCause>,
     at_risk_since: Time,
     /// Past periods in which requests were at risk of being dropped, sorted and disjoint.
     past_periods: Vec<(Time, Time)>,
 }
 
-impl TimeAtRisk {
+impl RequestLossWindows {
     /// Sets the ways in which requests can be lost from `at` on, and emits a trace event for each that began or ended.
-    pub(super) fn set_loss_risks(&mut self, group: GroupId, mut risks: Vec<LossRisk>, at: Time, facts: &mut Vec<Fact>) {
-        risks.sort_unstable_by_key(loss_risk_sort_key);
+    pub(super) fn set_possible_loss_causes(
+        &mut self,
+        group: GroupId,
+        mut risks: Vec<PodAndLossCause>,
+        at: Time,
+        facts: &mut Vec<Fact>,
+    ) {
+        risks.sort_unstable_by_key(pod_and_loss_cause_sort_key);
         risks.dedup();
         if risks == self.current_risks {
             return;
@@ -39,13 +45,13 @@ impl TimeAtRisk {
         if self.current_risks.is_empty() {
             self.at_risk_since = at;
         } else if risks.is_empty() {
-            self.add_period_at_risk(self.at_risk_since, at);
+            self.add_request_loss_window(self.at_risk_since, at);
         }
         self.current_risks = risks;
     }
 
     /// Records that requests sent between `from` and `to` could have been dropped. Merges overlapping periods.
-    pub(super) fn add_period_at_risk(&mut self, mut from: Time, mut to: Time) {
+    pub(super) fn add_request_loss_window(&mut self, mut from: Time, mut to: Time) {
         if from >= to {
             return;
         }
@@ -62,7 +68,7 @@ impl TimeAtRisk {
     pub(super) fn total_duration(&self, at: Time) -> Span {
         let mut ended = self.clone();
         if !self.current_risks.is_empty() {
-            ended.add_period_at_risk(self.at_risk_since, at);
+            ended.add_request_loss_window(self.at_risk_since, at);
         }
         ended.past_periods.iter().map(|(from, to)| to.since(*from)).sum()
     }
@@ -77,33 +83,38 @@ mod tests {
     }
 
     #[test]
-    fn the_loss_risk_sort_key_is_consistent_with_ord() {
+    fn the_pod_and_loss_cause_sort_key_is_consistent_with_ord() {
         let pods = [None, Some(PodId(0)), Some(PodId(1)), Some(PodId(u32::MAX))];
-        let all: Vec<LossRisk> = pods.into_iter().flat_map(|pod| LossCause::ALL.map(|loss| (pod, loss))).collect();
+        let all: Vec<PodAndLossCause> =
+            pods.into_iter().flat_map(|pod| LossCause::ALL.map(|loss| (pod, loss))).collect();
         for (one, other) in all.iter().flat_map(|one| all.iter().map(move |other| (one, other))) {
-            assert_eq!(loss_risk_sort_key(one).cmp(&loss_risk_sort_key(other)), one.cmp(other), "{one:?} {other:?}");
+            assert_eq!(
+                pod_and_loss_cause_sort_key(one).cmp(&pod_and_loss_cause_sort_key(other)),
+                one.cmp(other),
+                "{one:?} {other:?}"
+            );
         }
     }
 
     #[test]
-    fn overlapping_periods_at_risk_count_once() {
-        let mut exposure = TimeAtRisk::default();
+    fn overlapping_periods_of_possible_request_loss_count_once() {
+        let mut exposure = RequestLossWindows::default();
         for (from, to) in [(10, 12), (20, 25), (11, 14), (30, 31), (13, 21), (40, 40)] {
-            exposure.add_period_at_risk(at_secs(from), at_secs(to));
+            exposure.add_request_loss_window(at_secs(from), at_secs(to));
         }
         assert_eq!(exposure.total_duration(at_secs(99)), Span::secs(16));
     }
 
     #[test]
-    fn time_at_risk_lasts_from_the_first_risk_to_the_end_of_the_last() {
-        let mut exposure = TimeAtRisk::default();
+    fn requests_can_be_lost_from_the_first_loss_cause_until_the_last_one_ends() {
+        let mut exposure = RequestLossWindows::default();
         let mut facts = Vec::new();
         let (refused, hole) = ((Some(PodId(1)), LossCause::Refused), (Some(PodId(1)), LossCause::BlackHole));
-        exposure.set_loss_risks(GroupId(0), vec![refused], at_secs(5), &mut facts);
-        exposure.set_loss_risks(GroupId(0), vec![hole], at_secs(7), &mut facts);
+        exposure.set_possible_loss_causes(GroupId(0), vec![refused], at_secs(5), &mut facts);
+        exposure.set_possible_loss_causes(GroupId(0), vec![hole], at_secs(7), &mut facts);
         assert_eq!(exposure.total_duration(at_secs(9)), Span::secs(4));
-        exposure.add_period_at_risk(at_secs(4), at_secs(5));
-        exposure.set_loss_risks(GroupId(0), vec![], at_secs(10), &mut facts);
+        exposure.add_request_loss_window(at_secs(4), at_secs(5));
+        exposure.set_possible_loss_causes(GroupId(0), vec![], at_secs(10), &mut facts);
         assert_eq!(exposure.total_duration(at_secs(99)), Span::secs(6));
         assert_eq!(facts.len(), 4);
     }

@@ -5,7 +5,7 @@ use std::fs;
 
 use serde_json::Value;
 
-pub(super) const REFERENCE_PAGE_PATH: &str = "docs/scenario-reference.md";
+pub(super) const SCENARIO_REFERENCE_PATH: &str = "docs/scenario-reference.md";
 
 const REFERENCE_INTRO_MARKDOWN: &str = "\
 # Scenario reference
@@ -21,8 +21,8 @@ strategy, fault, actor or rollout tool.
 
 /// The text before the unit in the JSON Schema description of a scenario setting. A description gives the meaning, the
 /// allowed values, an optional unit and the source of the default.
-const DESCRIPTION_UNIT_PREFIX: &str = " Unit: ";
-const DESCRIPTION_SOURCE_PREFIX: &str = " Default from: ";
+const UNIT_LABEL_IN_SCHEMA_DESCRIPTION: &str = " Unit: ";
+const SOURCE_LABEL_IN_SCHEMA_DESCRIPTION: &str = " Default from: ";
 
 /// Pairs of scenario key and description, for keys (mostly whole tables) that have no description in the JSON Schema.
 const FALLBACK_KEY_DESCRIPTIONS: &[(&str, &str)] = &[
@@ -74,7 +74,10 @@ impl SettingRow {
             description
                 .extend(FALLBACK_KEY_DESCRIPTIONS.iter().find(|(known, _)| *known == key).map(|(_, text)| *text));
         }
-        let kind = unit.map_or_else(|| type_name(schema), |unit| format!("{} ({unit})", type_name(schema)));
+        let kind = unit.map_or_else(
+            || documented_type_of_setting(schema),
+            |unit| format!("{} ({unit})", documented_type_of_setting(schema)),
+        );
         let default = match &schema["default"] {
             _ if required => "required".to_owned(),
             Value::Null => String::new(),
@@ -108,9 +111,10 @@ fn to_toml(value: &Value) -> String {
 
 fn setting_meaning_and_unit(schema: &Value) -> (String, Option<&str>) {
     let text = schema["description"].as_str().unwrap_or_default();
-    let Some((text, _)) = text.split_once(DESCRIPTION_SOURCE_PREFIX) else { return (text.to_owned(), None) };
-    let (text, unit) =
-        text.split_once(DESCRIPTION_UNIT_PREFIX).map_or((text, None), |(text, unit)| (text, unit.strip_suffix('.')));
+    let Some((text, _)) = text.split_once(SOURCE_LABEL_IN_SCHEMA_DESCRIPTION) else { return (text.to_owned(), None) };
+    let (text, unit) = text
+        .split_once(UNIT_LABEL_IN_SCHEMA_DESCRIPTION)
+        .map_or((text, None), |(text, unit)| (text, unit.strip_suffix('.')));
     (text.rsplit_once(". ").map_or_else(|| text.to_owned(), |(meaning, _)| format!("{meaning}.")), unit)
 }
 
@@ -122,7 +126,7 @@ fn type_name_for_string_pattern(pattern: &str) -> &'static str {
     found.map_or(if pattern.is_empty() { "string" } else { "quantity" }, |(_, kind)| kind)
 }
 
-fn type_name(schema: &Value) -> String {
+fn documented_type_of_setting(schema: &Value) -> String {
     let alternatives = array_items(&schema["anyOf"]);
     if let Some(value) = schema.get("const") {
         return format!("`{value}`");
@@ -135,29 +139,29 @@ fn type_name(schema: &Value) -> String {
     }
     match schema["type"].as_str() {
         Some("string") => type_name_for_string_pattern(schema["pattern"].as_str().unwrap_or_default()).to_owned(),
-        Some("array") => format!("list of {}", type_name(&schema["items"])),
+        Some("array") => format!("list of {}", documented_type_of_setting(&schema["items"])),
         Some("object") => "table".to_owned(),
         Some(other) => other.to_owned(),
         None if alternatives.is_empty() => "table".to_owned(),
-        None => alternatives.iter().map(type_name).collect::<Vec<_>>().join(" or "),
+        None => alternatives.iter().map(documented_type_of_setting).collect::<Vec<_>>().join(" or "),
     }
 }
 
 /// If a key's JSON Schema describes a TOML table, an array of tables or a map of tables, returns the suffix for the
 /// key's path (empty, `[]` or `.NAME`) and the table's schema.
-fn nested_table(schema: &Value) -> Option<(&'static str, &Value)> {
-    let is_table = |schema: &Value| schema.get("properties").is_some() || !table_alternatives(schema).is_empty();
+fn nested_table_suffix_and_schema(schema: &Value) -> Option<(&'static str, &Value)> {
+    let is_table = |schema: &Value| schema.get("properties").is_some() || !alternative_table_schemas(schema).is_empty();
     let candidates = [("", schema), ("[]", &schema["items"]), (".NAME", &schema["additionalProperties"])];
     candidates.into_iter().find(|(_, schema)| is_table(schema))
 }
 
-fn table_alternatives(schema: &Value) -> Vec<&Value> {
+fn alternative_table_schemas(schema: &Value) -> Vec<&Value> {
     let alternatives = if schema["type"] == "object" { array_items(&schema["anyOf"]) } else { &[] };
     alternatives.iter().filter(|alternative| alternative.get("properties").is_some()).collect()
 }
 
 /// Returns the constant, such as a strategy's name, that identifies one alternative in the JSON Schema of a table.
-fn variant_tag_value(variant: &Value) -> Option<&str> {
+fn schema_discriminator_value(variant: &Value) -> Option<&str> {
     sorted_entries(&variant["properties"]).into_values().find_map(|schema| schema["const"].as_str())
 }
 
@@ -168,13 +172,13 @@ fn setting_rows(table: &Value) -> Vec<SettingRow> {
 }
 
 #[derive(Default)]
-struct ReferenceWriter<'a> {
+struct ScenarioReferenceWriter<'a> {
     text: String,
     /// The properties of each table written so far, with its path.
     written_tables: Vec<(&'a Value, String)>,
 }
 
-impl<'a> ReferenceWriter<'a> {
+impl<'a> ScenarioReferenceWriter<'a> {
     fn write_paragraph(&mut self, text: &str) {
         if !text.is_empty() {
             self.text += &format!("\n{}\n", escape_html_outside_code(text));
@@ -194,14 +198,14 @@ impl<'a> ReferenceWriter<'a> {
     /// Documents a TOML table's keys, then its nested tables. A table that is already documented gets only a link.
     fn write_table(&mut self, path: &str, table: &'a Value) {
         let properties = &table["properties"];
-        let variants = table_alternatives(table);
+        let variants = alternative_table_schemas(table);
         if !variants.is_empty() {
-            return self.write_variants(path, &variants);
+            return self.write_table_alternatives(path, &variants);
         }
         let mut own = setting_rows(table);
         let mut inner = Vec::new();
         for row in &mut own {
-            let Some((suffix, schema)) = nested_table(&properties[&row.key]) else { continue };
+            let Some((suffix, schema)) = nested_table_suffix_and_schema(&properties[&row.key]) else { continue };
             let path = format!("{path}.{}{suffix}", row.key).trim_start_matches('.').to_owned();
             if path == FAULT_OBJECTIVES_TABLE_PATH {
                 row.kind = "[table](objectives.md#with-faults)".to_owned();
@@ -226,18 +230,18 @@ impl<'a> ReferenceWriter<'a> {
 
     /// Documents a TOML table that has alternative forms, such as one per strategy: first the keys that all forms
     /// share, then each form. A key that is already described is listed with its default only.
-    fn write_variants(&mut self, path: &str, variants: &[&Value]) {
+    fn write_table_alternatives(&mut self, path: &str, variants: &[&Value]) {
         let all: Vec<Vec<SettingRow>> = variants.iter().map(|variant| setting_rows(variant)).collect();
         let common: Vec<SettingRow> =
             all[0].iter().filter(|row| all.iter().all(|other| other.contains(row))).cloned().collect();
         self.write_rows(&common);
         let mut described: Vec<(SettingRow, String)> = Vec::new();
         for (index, (variant, rows)) in variants.iter().zip(all).enumerate() {
-            let name =
-                variant_tag_value(variant).map_or_else(|| format!("form {}", index + 1), |name| format!("`{name}`"));
-            let chosen = rows
-                .iter()
-                .find(|row| variant_tag_value(variant).is_some_and(|name| row.kind == format!("`\"{name}\"`")));
+            let name = schema_discriminator_value(variant)
+                .map_or_else(|| format!("form {}", index + 1), |name| format!("`{name}`"));
+            let chosen = rows.iter().find(|row| {
+                schema_discriminator_value(variant).is_some_and(|name| row.kind == format!("`\"{name}\"`"))
+            });
             let chosen = chosen.map(|row| row.key.clone());
             self.text += &match &chosen {
                 Some(key) => format!("\n### `{path}.{key}` = {name}\n"),
@@ -280,19 +284,21 @@ fn the_scenario_reference_is_up_to_date() {
     let schema = rollproof::scenario::schema();
     let json = schema.to_string();
     assert!(
-        json.contains(DESCRIPTION_UNIT_PREFIX) && json.contains(DESCRIPTION_SOURCE_PREFIX),
+        json.contains(UNIT_LABEL_IN_SCHEMA_DESCRIPTION) && json.contains(SOURCE_LABEL_IN_SCHEMA_DESCRIPTION),
         "the schema's descriptions changed; update UNIT and SOURCE"
     );
-    let mut reference =
-        ReferenceWriter { text: format!("{REFERENCE_INTRO_MARKDOWN}\n## Top level\n"), ..ReferenceWriter::default() };
+    let mut reference = ScenarioReferenceWriter {
+        text: format!("{REFERENCE_INTRO_MARKDOWN}\n## Top level\n"),
+        ..ScenarioReferenceWriter::default()
+    };
     reference.write_table("", &schema);
-    let path = super::repository_root().join(REFERENCE_PAGE_PATH);
+    let path = super::repository_root().join(SCENARIO_REFERENCE_PATH);
     if std::env::var_os("BLESS").is_some() {
         fs::write(&path, &reference.text).expect("the page is written");
     }
     let committed = fs::read_to_string(&path).unwrap_or_default().replace("\r\n", "\n");
     assert!(
         committed == reference.text,
-        "{REFERENCE_PAGE_PATH} is out of date; run this test with BLESS=1 to regenerate it"
+        "{SCENARIO_REFERENCE_PATH} is out of date; run this test with BLESS=1 to regenerate it"
     );
 }

@@ -21,7 +21,7 @@ fn the_json_parses_back_with_its_fields_in_order() {
 }
 
 #[test]
-fn unobservable_etcd_and_nan_serialize_as_null() {
+fn etcd_of_a_managed_control_plane_and_nan_serialize_as_null() {
     let mut outcome = fixtures::passing_outcome();
     outcome.etcd = None;
     outcome.cost.extra_node_hours = f64::NAN;

@@ -26,10 +26,10 @@ fn run_small_cluster(extra_toml: &str) -> Outcome {
 // The result types are `#[non_exhaustive]` and have private fields, so the fixtures start from real runs.
 static COMPLETED_RUN: LazyLock<Outcome> =
     LazyLock::new(|| run_small_cluster("[[fault]]\nkind = 'pod-crash'\ntarget = 'web-0'\nat = '10s'\n"));
-static BLOCKED_RUN: LazyLock<Outcome> = LazyLock::new(|| run_small_cluster("pdb = { min_available = 2 }\n"));
+static PDB_BLOCKED_RUN: LazyLock<Outcome> = LazyLock::new(|| run_small_cluster("pdb = { min_available = 2 }\n"));
 
 /// Clears the lists and maps of a real run's outcome, so that tests can use it as a blank `Outcome`.
-fn cleared(mut outcome: Outcome) -> Outcome {
+fn with_collections_cleared(mut outcome: Outcome) -> Outcome {
     outcome.presets.clear();
     outcome.never_struck.clear();
     outcome.faults_fired.clear();
@@ -54,17 +54,17 @@ fn cleared(mut outcome: Outcome) -> Outcome {
 }
 
 fn empty_outcome() -> Outcome {
-    cleared(COMPLETED_RUN.clone())
+    with_collections_cleared(COMPLETED_RUN.clone())
 }
 
-fn base_fired_fault() -> FiredFault {
+fn sample_injected_fault() -> FiredFault {
     COMPLETED_RUN.faults_fired[0].clone()
 }
 
 /// The outcome of an upgrade whose drain is blocked forever by a PodDisruptionBudget.
 fn stalled_outcome() -> Outcome {
     let mut outcome = fixtures::passing_outcome();
-    let mut blocked = cleared(BLOCKED_RUN.clone()).upgrade;
+    let mut blocked = with_collections_cleared(PDB_BLOCKED_RUN.clone()).upgrade;
     assert!(blocked.is_blocked_by_pdb());
     (blocked.seconds, blocked.steps) = (outcome.upgrade.seconds, outcome.upgrade.steps);
     outcome.upgrade = blocked;

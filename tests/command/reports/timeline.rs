@@ -14,7 +14,7 @@ fn rendering_a_run_twice_gives_identical_bytes() {
 
 #[test]
 fn markup_in_names_is_escaped_in_the_svg() {
-    let (mut outcome, mut trace) = (fixtures::refuted_outcome(), fixtures::lossy_trace());
+    let (mut outcome, mut trace) = (fixtures::refuted_outcome(), fixtures::trace_with_lost_requests());
     outcome.scenario.name = "<script>alert(1)</script>\u{1b}[31m".to_owned();
     for label in trace.names.nodes.iter_mut().chain(trace.names.apps.iter_mut()) {
         *label = format!("</svg><b>\u{202e}{label}");

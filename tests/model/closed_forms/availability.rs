@@ -24,14 +24,14 @@ const MEMBER_DOWNTIME_FRACTION: f64 = 0.2;
 const STATISTICAL_BATCH_COUNT: usize = 400;
 
 /// Samples the alternating, exponentially distributed up and down periods of three etcd members.
-struct UpDownPeriods {
+struct MemberUpDownPeriodSampler {
     random_source: Draws,
     period_counts: [u64; ETCD_MEMBER_COUNT],
 }
 
-impl UpDownPeriods {
-    fn new(seed: u64) -> UpDownPeriods {
-        UpDownPeriods { random_source: Draws::new(seed, 1), period_counts: [0; ETCD_MEMBER_COUNT] }
+impl MemberUpDownPeriodSampler {
+    fn new(seed: u64) -> MemberUpDownPeriodSampler {
+        MemberUpDownPeriodSampler { random_source: Draws::new(seed, 1), period_counts: [0; ETCD_MEMBER_COUNT] }
     }
     /// Samples the length of a member's next period. Even-numbered periods are uptime.
     fn next_period(&mut self, member: usize) -> Span {
@@ -92,8 +92,8 @@ fn expected_time_for_failures(failures: u64, running_members: usize) -> Span {
     (MEAN_UPTIME + MEAN_DOWNTIME) * (failures / running_members as u64)
 }
 
-fn downtime_of_bare_event_queue(running_members: usize, failures: u64) -> DowntimeFractions {
-    let (mut periods, mut queue) = (UpDownPeriods::new(1), Queue::new());
+fn downtime_of_minimal_model(running_members: usize, failures: u64) -> DowntimeFractions {
+    let (mut periods, mut queue) = (MemberUpDownPeriodSampler::new(1), Queue::new());
     let mut downtime = DowntimeFractions::new(
         expected_time_for_failures(failures, running_members) / STATISTICAL_BATCH_COUNT as u64,
         STATISTICAL_BATCH_COUNT,
@@ -113,13 +113,13 @@ fn downtime_of_bare_event_queue(running_members: usize, failures: u64) -> Downti
 
 /// The expected number of etcd member failures in each simulated cluster. A cluster is one independent sample for the
 /// confidence interval, measured after a warm-up of a tenth of that length.
-const FAILURES_PER_CLUSTER: u64 = 300;
+const MEMBER_FAILURES_PER_CLUSTER: u64 = 300;
 
 /// Measures member downtime and quorum loss with the full etcd model, including elections. Simulates enough clusters
 /// for about `failures` member failures.
 fn downtime_of_etcd_model(running_members: usize, failures: u64) -> DowntimeFractions {
-    let clusters = (failures / FAILURES_PER_CLUSTER) as usize;
-    let batch = expected_time_for_failures(FAILURES_PER_CLUSTER, running_members);
+    let clusters = (failures / MEMBER_FAILURES_PER_CLUSTER) as usize;
+    let batch = expected_time_for_failures(MEMBER_FAILURES_PER_CLUSTER, running_members);
     // Use one batch of statistics per cluster, plus batch 0, which stays empty because confidence intervals discard it
     // as warm-up.
     let mut downtime = DowntimeFractions::new(batch, clusters + 1);
@@ -138,7 +138,7 @@ fn add_downtime_of_one_cluster(running_members: usize, seed: u64, downtime: &mut
     let since_warm_up = |now: Time| Time::ZERO + now.since(warm_up);
     downtime.recorded_until = Time::ZERO;
     let mut cluster = ClusterHarness::new(ETCD_MEMBER_COUNT as u32, "", |_| (), seed);
-    let mut lives = UpDownPeriods::new(seed);
+    let mut lives = MemberUpDownPeriodSampler::new(seed);
     let member = |index: usize| (MasterId(index as u32), ControlPlaneProcess::Etcd);
     for index in running_members..ETCD_MEMBER_COUNT {
         let (master, process) = member(index);
@@ -171,37 +171,50 @@ fn add_downtime_of_one_cluster(running_members: usize, seed: u64, downtime: &mut
     downtime.record_until(since_warm_up(end), up, running_members);
 }
 
-const P_QUORUM_LOST: f64 = 3.0 * MEMBER_DOWNTIME_FRACTION * MEMBER_DOWNTIME_FRACTION
+const QUORUM_LOSS_PROBABILITY: f64 = 3.0 * MEMBER_DOWNTIME_FRACTION * MEMBER_DOWNTIME_FRACTION
     - 2.0 * MEMBER_DOWNTIME_FRACTION * MEMBER_DOWNTIME_FRACTION * MEMBER_DOWNTIME_FRACTION;
-const P_QUORUM_LOST_IN_UPGRADE: f64 = 1.0 - (1.0 - MEMBER_DOWNTIME_FRACTION) * (1.0 - MEMBER_DOWNTIME_FRACTION);
+const QUORUM_LOSS_PROBABILITY_IN_UPGRADE: f64 =
+    1.0 - (1.0 - MEMBER_DOWNTIME_FRACTION) * (1.0 - MEMBER_DOWNTIME_FRACTION);
 
 #[test]
 fn three_members_lose_their_quorum_as_often_as_theory_says() {
-    downtime_of_bare_event_queue(3, 1_000_000).assert_matches_theory("engine, three members", P_QUORUM_LOST, 0.02);
+    downtime_of_minimal_model(3, 1_000_000).assert_matches_theory(
+        "engine, three members",
+        QUORUM_LOSS_PROBABILITY,
+        0.02,
+    );
 }
 
 #[test]
 fn quorum_loss_with_one_member_down_for_an_upgrade_matches_theory() {
-    downtime_of_bare_event_queue(2, 1_000_000).assert_matches_theory(
+    downtime_of_minimal_model(2, 1_000_000).assert_matches_theory(
         "engine, one held down",
-        P_QUORUM_LOST_IN_UPGRADE,
+        QUORUM_LOSS_PROBABILITY_IN_UPGRADE,
         0.02,
     );
 }
 
 #[test]
 fn etcd_loses_its_quorum_as_often_as_theory_says() {
-    downtime_of_etcd_model(3, 60_000).assert_matches_theory("etcd, three members", P_QUORUM_LOST, 0.1);
+    downtime_of_etcd_model(3, 60_000).assert_matches_theory("etcd, three members", QUORUM_LOSS_PROBABILITY, 0.1);
 }
 
 #[test]
 fn etcd_with_one_member_held_down_loses_its_quorum_as_often_as_theory_says() {
-    downtime_of_etcd_model(2, 60_000).assert_matches_theory("etcd, one held down", P_QUORUM_LOST_IN_UPGRADE, 0.1);
+    downtime_of_etcd_model(2, 60_000).assert_matches_theory(
+        "etcd, one held down",
+        QUORUM_LOSS_PROBABILITY_IN_UPGRADE,
+        0.1,
+    );
 }
 
 #[test]
 #[ignore = "a million crashes of etcd take minutes: .ci/soak closed-forms"]
 fn a_million_crashes_of_etcd_lose_its_quorum_as_often_as_theory_says() {
-    downtime_of_etcd_model(3, 1_000_000).assert_matches_theory("etcd, three members", P_QUORUM_LOST, 0.02);
-    downtime_of_etcd_model(2, 1_000_000).assert_matches_theory("etcd, one held down", P_QUORUM_LOST_IN_UPGRADE, 0.02);
+    downtime_of_etcd_model(3, 1_000_000).assert_matches_theory("etcd, three members", QUORUM_LOSS_PROBABILITY, 0.02);
+    downtime_of_etcd_model(2, 1_000_000).assert_matches_theory(
+        "etcd, one held down",
+        QUORUM_LOSS_PROBABILITY_IN_UPGRADE,
+        0.02,
+    );
 }

@@ -12,7 +12,7 @@ fn assert_pod_spec_gives(pod_spec: &str, key: &str, expected: &str) {
     assert_web_value(&deployment_yaml(pod_spec, ""), key, expected);
 }
 
-fn some_string(value: &str) -> Option<String> {
+fn some_owned_string(value: &str) -> Option<String> {
     Some(value.to_owned())
 }
 
@@ -25,7 +25,7 @@ fn replicas_default_to_one_and_an_unsubstituted_variable_is_marked_assumed() {
 }
 
 #[test]
-fn requests_are_summed_and_the_largest_init_container_counts_alone() {
+fn container_requests_are_summed_unless_an_init_container_requests_more() {
     let one = |cpu: &str, memory: &str| format!("resources: {{requests: {{cpu: {cpu}, memory: {memory}}}}}");
     let pod = format!(
         "containers: [{{name: a, {}}}, {{name: b, {}}}], initContainers: [{{name: c, {}}}]",
@@ -60,7 +60,7 @@ fn pre_stop_is_imported_and_an_estimate_stays_within_the_grace_period() {
     let none = import_yaml_text(&deployment_yaml(&hook("/bin/leave", "terminationGracePeriodSeconds: 0, "), ""));
     assert!(
         lists_field_as_unsupported(&none, "preStop")
-            && scenario_value(&none, "[app.web]", "grace") == some_string("\"0s\"")
+            && scenario_value(&none, "[app.web]", "grace") == some_owned_string("\"0s\"")
     );
 }
 
@@ -88,23 +88,23 @@ fn service_mesh_proxy_is_imported_as_a_sidecar() {
         )
     };
     assert_eq!(beside(&marked("")), None);
-    assert_eq!(beside(&marked("sidecar.istio.io/inject: 'true'")), some_string("{ pre_stop = \"5s\" }"));
+    assert_eq!(beside(&marked("sidecar.istio.io/inject: 'true'")), some_owned_string("{ pre_stop = \"5s\" }"));
     let waits = "linkerd.io/inject: enabled, config.alpha.linkerd.io/proxy-wait-before-exit-seconds: '20'";
-    assert_eq!(beside(&marked(waits)), some_string("{ pre_stop = \"20s\" }"));
+    assert_eq!(beside(&marked(waits)), some_owned_string("{ pre_stop = \"20s\" }"));
     // This Namespace label enables Istio sidecar injection for all pods, unless a pod's annotation disables it.
     let namespace =
         "---\napiVersion: v1\nkind: Namespace\nmetadata: {name: default, labels: {istio-injection: enabled}}\n";
-    assert_eq!(beside(&(marked("") + namespace)), some_string("{ pre_stop = \"5s\" }"));
+    assert_eq!(beside(&(marked("") + namespace)), some_owned_string("{ pre_stop = \"5s\" }"));
     assert_eq!(beside(&(marked("sidecar.istio.io/inject: 'false'") + namespace)), None);
     let node = "---\napiVersion: v1\nkind: Node\nmetadata: {name: a}\nstatus: {nodeInfo: {kubeletVersion: v1.33.4}}\n";
-    assert_eq!(beside(&(marked("") + namespace + node)), some_string("{ native = true }"));
+    assert_eq!(beside(&(marked("") + namespace + node)), some_owned_string("{ native = true }"));
     let live = "containers: [{name: web}, {name: linkerd-proxy}]";
     assert_eq!(
         (
             imported_value_for_pod_spec(live, "sidecar"),
             lists_field_as_unsupported(&import_yaml_text(&deployment_yaml(live, "")), "containers")
         ),
-        (some_string("{}"), false)
+        (some_owned_string("{}"), false)
     );
     let native = "containers: [{name: web}], initContainers: [{name: istio-proxy, restartPolicy: Always}]";
     assert_pod_spec_gives(native, "sidecar", "{ native = true }");
@@ -146,9 +146,12 @@ fn volumes_restrict_pods_to_a_zone_to_a_node_or_not_at_all() {
     let class = "---\napiVersion: storage.k8s.io/v1\nkind: StorageClass\nmetadata: {name: local}\nprovisioner: kubernetes.io/no-provisioner\n";
     let pod = deployment_yaml("volumes: [{name: d, persistentVolumeClaim: {claimName: data}}]", "");
     let volume = |files: String| scenario_value(&import_yaml_text(&files), "[app.web]", "volume");
-    assert_eq!(volume(pod.clone()), some_string("{}"));
-    assert_eq!(volume(pod.clone() + &claim("ReadWriteMany", "efs")), some_string("\"none\""));
-    assert_eq!(volume(pod.clone() + &claim("ReadWriteOnce", "local") + class), some_string("{ binds = \"node\" }"));
+    assert_eq!(volume(pod.clone()), some_owned_string("{}"));
+    assert_eq!(volume(pod.clone() + &claim("ReadWriteMany", "efs")), some_owned_string("\"none\""));
+    assert_eq!(
+        volume(pod.clone() + &claim("ReadWriteOnce", "local") + class),
+        some_owned_string("{ binds = \"node\" }")
+    );
     let templates = "  volumeClaimTemplates: [{metadata: {name: d}, spec: {accessModes: [ReadWriteOnce]}}]\n";
     assert_web_value(&workload_yaml("StatefulSet", "", templates), "volume", "{}");
     assert_pod_spec_gives("volumes: [{name: tmp, emptyDir: {}}]", "local_data", "true");
@@ -187,14 +190,14 @@ fn pdb_can_select_one_workload_several_or_none() {
         )
     };
     let found = import_yaml_text(&(deployment_yaml("", "") + &budget("app: web", "minAvailable: 50%")));
-    assert_eq!(scenario_value(&found, "[app.web]", "pdb"), some_string("{ min_available = \"50%\" }"));
+    assert_eq!(scenario_value(&found, "[app.web]", "pdb"), some_owned_string("{ min_available = \"50%\" }"));
     assert!(lists_field_as_unsupported(
         &import_yaml_text(&(deployment_yaml("", "") + &budget("app: other", "minAvailable: 1"))),
         "PodDisruptionBudget"
     ));
     let two = deployment_yaml("", "") + &deployment_yaml("", "").replace("name: web}", "name: web2}");
     let found = import_yaml_text(&(two + &budget("app: web", "maxUnavailable: 1")));
-    assert_eq!(scenario_value(&found, "[[budget]]", "apps"), some_string("[\"web\", \"web2\"]"));
+    assert_eq!(scenario_value(&found, "[[budget]]", "apps"), some_owned_string("[\"web\", \"web2\"]"));
 }
 
 #[test]
@@ -205,7 +208,7 @@ fn pdb_for_operator_pods_is_matched_to_the_custom_resource() {
     let of = |key: &str| scenario_value(&found, "[app.prometheus-k8s]", key);
     assert_eq!(
         [of("kind"), of("replicas"), of("memory"), of("pdb")],
-        ["\"StatefulSet\"", "2", "400", "{ min_available = 1 }"].map(some_string)
+        ["\"StatefulSet\"", "2", "400", "{ min_available = 1 }"].map(some_owned_string)
     );
 }
 
@@ -246,8 +249,8 @@ fn webhook_is_imported_only_if_it_intercepts_writes_of_an_upgrade() {
     let files = deployment_yaml("", "") + &dns + &service_yaml("");
     let pods = "apiGroups: [''], operations: [CREATE], resources: [pods]";
     let found = import_yaml_text(&(files.clone() + &webhook(pods)));
-    assert_eq!(scenario_value(&found, "[[webhook]]", "rules"), some_string("[\"CREATE pods\"]"));
-    assert_eq!(scenario_value(&found, "[[webhook]]", "exempt"), some_string("[\"dns\"]"));
+    assert_eq!(scenario_value(&found, "[[webhook]]", "rules"), some_owned_string("[\"CREATE pods\"]"));
+    assert_eq!(scenario_value(&found, "[[webhook]]", "exempt"), some_owned_string("[\"dns\"]"));
     let found =
         import_yaml_text(&(files + &webhook("apiGroups: [networking.k8s.io], operations: ['*'], resources: ['*']")));
     assert_eq!(scenario_value(&found, "[[webhook]]", "rules"), None);
@@ -266,9 +269,9 @@ fn pods_without_a_workload_are_grouped_by_owner_or_imported_as_bare_pods() {
         + &pod("alone", "", "")
         + &pod("over", "", "status: {phase: Succeeded}\n");
     let imported = import_yaml_text(&files);
-    assert_eq!(scenario_value(&imported, "[app.okewls]", "replicas"), some_string("2"));
-    assert_eq!(scenario_value(&imported, "[app.okewls]", "kind"), some_string("\"StatefulSet\""));
-    assert_eq!(scenario_value(&imported, "[app.alone]", "kind"), some_string("\"Pod\""));
+    assert_eq!(scenario_value(&imported, "[app.okewls]", "replicas"), some_owned_string("2"));
+    assert_eq!(scenario_value(&imported, "[app.okewls]", "kind"), some_owned_string("\"StatefulSet\""));
+    assert_eq!(scenario_value(&imported, "[app.alone]", "kind"), some_owned_string("\"Pod\""));
     assert_eq!(scenario_value(&imported, "[app.over]", "replicas"), None);
     // A Pod that matches the selector of an imported Deployment is not imported as a workload of its own.
     let imported = import_yaml_text(&(deployment_yaml("", "") + &pod("web", "", "")));

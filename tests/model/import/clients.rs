@@ -41,9 +41,9 @@ fn gateway_and_route_manifests(gateway_class: &str) -> String {
 }
 
 /// The `load_balancer` scenario lines of `web`, given these objects beside its Deployment.
-fn imported_load_balancer_lines(manifests: &[&str]) -> String {
+fn imported_load_balancer_toml(manifests: &[&str]) -> String {
     let found = import_yaml_text(&(deployment_yaml("", "") + &manifests.concat()));
-    let rows = scenario_rows(&found).into_iter().filter(|row| row.header == "[app.web]");
+    let rows = parse_scenario_settings(&found).into_iter().filter(|row| row.header == "[app.web]");
     let rows = rows.filter_map(|row| Some(format!("{}={}", row.key.strip_prefix("load_balancer.")?, row.value)));
     rows.collect::<Vec<_>>().join(" ").replace('"', "")
 }
@@ -107,7 +107,7 @@ fn coredns_gets_clients_and_its_lameduck_but_other_add_ons_get_no_clients() {
 }
 
 #[test]
-fn a_daemon_set_gets_clients_unless_it_serves_only_its_node() {
+fn import_simulates_clients_for_a_daemon_set_unless_it_serves_only_its_node() {
     let users =
         |pod, spec| imported_web_value(&(workload_yaml("DaemonSet", pod, "") + &service_yaml(spec)), "traffic.users");
     assert_eq!(users("", ""), INTERNAL_CLIENTS_TOML);
@@ -117,7 +117,7 @@ fn a_daemon_set_gets_clients_unless_it_serves_only_its_node() {
 }
 
 #[test]
-fn headless_stateful_set_gets_clients_unless_a_pdb_keeps_a_pod_ready() {
+fn import_simulates_clients_for_a_headless_stateful_set_unless_a_pdb_keeps_a_pod_ready() {
     let users = |kind, rule: &str| {
         let budget = flow_style_manifest(
             "policy/v1",
@@ -172,13 +172,13 @@ fn a_load_balancer_is_marked_assumed_only_if_its_type_is_unidentified() {
 #[test]
 fn alb_target_type_and_health_checks_come_from_ingress_annotations() {
     let (node_port, class) = (service_yaml(", type: NodePort"), "ingressClassName: alb");
-    assert_eq!(imported_load_balancer_lines(&[&node_port, &ingress_manifest("", class)]), "preset=alb");
+    assert_eq!(imported_load_balancer_toml(&[&node_port, &ingress_manifest("", class)]), "preset=alb");
     let annotations = "alb.ingress.kubernetes.io/target-type: ip, \
         alb.ingress.kubernetes.io/healthcheck-interval-seconds: '5', \
         alb.ingress.kubernetes.io/target-group-attributes: \
         'stickiness.enabled=true,deregistration_delay.timeout_seconds=30'";
     assert_eq!(
-        imported_load_balancer_lines(&[&node_port, &ingress_manifest(annotations, class)]),
+        imported_load_balancer_toml(&[&node_port, &ingress_manifest(annotations, class)]),
         "preset=alb-ip interval=5s draining=30s"
     );
 }
@@ -187,11 +187,11 @@ fn alb_target_type_and_health_checks_come_from_ingress_annotations() {
 fn gke_serves_ingresses_without_a_class_and_its_own_gateways() {
     let node = flow_style_manifest("v1", "Node", "name: a", "spec: {providerID: 'gce://p/z/a'}");
     assert_eq!(
-        imported_load_balancer_lines(&[&service_yaml(""), &ingress_manifest("", ""), &node]),
+        imported_load_balancer_toml(&[&service_yaml(""), &ingress_manifest("", ""), &node]),
         "preset=google-http"
     );
     assert_eq!(
-        imported_load_balancer_lines(&[
+        imported_load_balancer_toml(&[
             &service_yaml(""),
             &gateway_and_route_manifests("gke-l7-global-external-managed")
         ]),
@@ -205,7 +205,7 @@ fn gke_serves_ingresses_without_a_class_and_its_own_gateways() {
     );
     let configured = annotated_service_manifest("cloud.google.com/backend-config: '{\"default\": \"c\"}'", "");
     assert_eq!(
-        imported_load_balancer_lines(&[&configured, &config, &ingress_manifest("", ""), &node]),
+        imported_load_balancer_toml(&[&configured, &config, &ingress_manifest("", ""), &node]),
         "preset=google-http draining=60s"
     );
 }
@@ -213,7 +213,7 @@ fn gke_serves_ingresses_without_a_class_and_its_own_gateways() {
 #[test]
 fn aws_service_health_checks_draining_and_readiness_gates_are_imported() {
     let of = |annotations: String, spec: &str, more: &str| {
-        imported_load_balancer_lines(&[
+        imported_load_balancer_toml(&[
             &annotated_service_manifest(&annotations, &format!("type: LoadBalancer, {spec}")),
             more,
         ])

@@ -54,7 +54,7 @@ fn import_error_for_file_text(text: &str) -> String {
         .unwrap_or_else(|| panic!("accepted:\n{text}"))
 }
 
-fn unrendered_warning_count(imported: &Imported) -> usize {
+fn unrendered_template_warning_count(imported: &Imported) -> usize {
     imported.messages.iter().filter(|message| message.code == code::NOT_RENDERED).count()
 }
 
@@ -113,7 +113,7 @@ fn a_damaged_manifest_in_a_directory_is_refused_at_its_line() {
 }
 
 #[test]
-fn every_truncation_before_the_last_value_is_refused() {
+fn a_manifest_truncated_anywhere_before_its_last_value_is_refused() {
     let workload = WEB_DEPLOYMENT_YAML.replace("name: web\nspec", "name: api\nspec");
     let service = "apiVersion: v1\nkind: Service\nmetadata:\n  name: web\nspec:\n  selector:\n    app: web\n  ports:\n  - port: 80";
     for (text, last_value) in [
@@ -140,7 +140,7 @@ fn valid_pdb_without_a_selector_is_not_mistaken_for_a_truncated_one() {
 }
 
 #[test]
-fn unreadable_values_are_refused_without_being_quoted() {
+fn unparsable_manifest_values_are_refused_without_being_quoted_in_the_error() {
     for (good, bad, line) in [("500m", "${CPU}", 18), ("256Mi", "256MB", 18), ("45", "45s", 13), (": 3", ": many", 6)] {
         let text = WEB_DEPLOYMENT_YAML
             .replace("{cpu: 500m, memory: 256Mi}", "{cpu: '500m', memory: 256Mi}")
@@ -156,11 +156,14 @@ fn unreadable_values_are_refused_without_being_quoted() {
         scenario_value(&import_yaml_text(&WEB_DEPLOYMENT_YAML.replace("500m", "5e-1")), "[app.web]", "cpu").as_deref(),
         Some("500")
     );
-    assert_eq!(unrendered_warning_count(&import_yaml_text(&WEB_DEPLOYMENT_YAML.replace(": 3", ": ${REPLICAS}"))), 1);
+    assert_eq!(
+        unrendered_template_warning_count(&import_yaml_text(&WEB_DEPLOYMENT_YAML.replace(": 3", ": ${REPLICAS}"))),
+        1
+    );
 }
 
 #[test]
-fn small_requests_are_written_with_their_unit() {
+fn small_cpu_and_memory_requests_are_written_with_their_unit() {
     let scenario = import_yaml_text(&WEB_DEPLOYMENT_YAML.replace("500m", "5m").replace("256Mi", "8Mi")).scenario;
     assert!(scenario.contains("cpu = \"5m\"") && scenario.contains("memory = \"8Mi\""), "{scenario}");
 }
@@ -179,11 +182,11 @@ fn kustomize_patches_and_overlays_are_reported_as_unrendered() {
         ("staging/web.yaml", WEB_DEPLOYMENT_PATCH_YAML),
     ])
     .expect("overlays are not duplicates");
-    assert_eq!((unrendered_warning_count(&found), imported_web_replicas(&found).as_deref()), (2, Some("3")));
+    assert_eq!((unrendered_template_warning_count(&found), imported_web_replicas(&found).as_deref()), (2, Some("3")));
 
     let found = import_temp_folder_with(&[("web.yaml", WEB_DEPLOYMENT_YAML), ("z.yaml", WEB_DEPLOYMENT_PATCH_YAML)])
         .expect("a patch is not a duplicate");
-    assert_eq!((unrendered_warning_count(&found), imported_web_replicas(&found).as_deref()), (1, Some("3")));
+    assert_eq!((unrendered_template_warning_count(&found), imported_web_replicas(&found).as_deref()), (1, Some("3")));
 
     let truncated = &BLOCKING_PDB_YAML[..BLOCKING_PDB_YAML.find("    matchLabels").expect("it has a selector")];
     let files = [("kustomization.yaml", "namespace: a\nresources: [pdb.yaml]\n"), ("pdb.yaml", truncated)];
@@ -195,7 +198,7 @@ fn a_kustomization_needs_a_build_unless_all_its_resources_were_read() {
     for (resources, warnings) in [("web.yaml", 0), ("web.yaml, pdb.yaml", 1), ("'https://example.org/pdb.yaml'", 1)] {
         let files = [("web.yaml", WEB_DEPLOYMENT_YAML), ("kustomization.yaml", &format!("resources: [{resources}]\n"))];
         assert_eq!(
-            import_temp_folder_with(&files).map(|found| unrendered_warning_count(&found)),
+            import_temp_folder_with(&files).map(|found| unrendered_template_warning_count(&found)),
             Ok(warnings),
             "{resources}"
         );
@@ -212,7 +215,7 @@ fn each_template_and_chart_gets_its_own_warning() {
         ("chart/Chart.yaml", "name: web\n"),
         ("web.yaml", WEB_DEPLOYMENT_YAML),
     ]);
-    assert_eq!(found.map(|found| (unrendered_warning_count(&found), found.objects)), Ok((5, 1)));
+    assert_eq!(found.map(|found| (unrendered_template_warning_count(&found), found.objects)), Ok((5, 1)));
 }
 
 #[test]

@@ -3,8 +3,8 @@
 use super::*;
 use crate::common::TestDir;
 
-fn header_key_value_triples(imported: &Imported) -> Vec<(String, String, String)> {
-    scenario_rows(imported).into_iter().map(|row| (row.header, row.key, row.value)).collect()
+fn scenario_tables_keys_and_values(imported: &Imported) -> Vec<(String, String, String)> {
+    parse_scenario_settings(imported).into_iter().map(|row| (row.header, row.key, row.value)).collect()
 }
 
 fn import_file_bytes(name: &str, bytes: &[u8]) -> Imported {
@@ -18,25 +18,28 @@ fn import_file_bytes(name: &str, bytes: &[u8]) -> Imported {
 fn same_objects_in_any_format_and_order_give_the_same_scenario() {
     let (web, door) =
         (deployment_yaml("terminationGracePeriodSeconds: 5", "  replicas: 3\n"), service_yaml(", type: LoadBalancer"));
-    let want = header_key_value_triples(&import_yaml_text(&(web.clone() + &door)));
+    let want = scenario_tables_keys_and_values(&import_yaml_text(&(web.clone() + &door)));
     let json = r#"{"kind": "List", "apiVersion": "v1", "items": [
         {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web"}, "spec": {"selector": {"app": "web"}, "type": "LoadBalancer"}},
         {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"}, "spec": {"replicas": 3, "selector": {"matchLabels": {"app": "web"}},
          "template": {"metadata": {"labels": {"app": "web"}}, "spec": {"terminationGracePeriodSeconds": 5, "containers": [{"name": "web", "image": "shop/web"}]}}}}]}"#;
-    assert_eq!(header_key_value_triples(&import_file_bytes("all.json", json.as_bytes())), want);
+    assert_eq!(scenario_tables_keys_and_values(&import_file_bytes("all.json", json.as_bytes())), want);
     let crlf = (door.clone() + &web).replace('\n', "\r\n");
     let utf16: Vec<u8> = std::iter::once(0xfeff).chain(crlf.encode_utf16()).flat_map(u16::to_le_bytes).collect();
-    assert_eq!(header_key_value_triples(&import_file_bytes("all.yaml", &utf16)), want);
-    assert_eq!(header_key_value_triples(&import_file_bytes("all.yaml", format!("\u{feff}{crlf}").as_bytes())), want);
+    assert_eq!(scenario_tables_keys_and_values(&import_file_bytes("all.yaml", &utf16)), want);
+    assert_eq!(
+        scenario_tables_keys_and_values(&import_file_bytes("all.yaml", format!("\u{feff}{crlf}").as_bytes())),
+        want
+    );
     let warned = format!(
         "Warning: v1 ComponentStatus is deprecated in v1.19+\nE1218 memcache.go:265] could not get it\n{web}{door}"
     );
-    assert_eq!(header_key_value_triples(&import_yaml_text(&warned)), want);
+    assert_eq!(scenario_tables_keys_and_values(&import_yaml_text(&warned)), want);
     let folder = TestDir::new();
     folder.write("b.yaml", web);
     folder.write("web/a.yml", door);
     let files = InputFiles::read(&[folder.path().to_owned()], &mut std::io::empty()).expect("they are YAML");
-    assert_eq!(header_key_value_triples(&import(&files, &Options::default()).expect("they are objects")), want);
+    assert_eq!(scenario_tables_keys_and_values(&import(&files, &Options::default()).expect("they are objects")), want);
 }
 
 #[test]

@@ -20,7 +20,10 @@ fn a_pod_field_that_could_hide_a_violation_is_reported_as_not_simulated() {
         ("affinity: {podAntiAffinity: {requiredDuringScheduling: [{}]}}", "requiredDuringScheduling"),
         ("fieldOfTheFuture: false", "fieldOfTheFuture"),
     ] {
-        assert_eq!(gap_ids(&import_yaml_text(&deployment_yaml(pod, ""))), [format!("field:default/web:{field}")]);
+        assert_eq!(
+            unsimulated_input_ids(&import_yaml_text(&deployment_yaml(pod, ""))),
+            [format!("field:default/web:{field}")]
+        );
     }
 }
 
@@ -30,7 +33,7 @@ fn defaults_and_harmless_values_are_not_reported() {
                readinessGates: [{conditionType: target-health.elbv2.k8s.aws/a}], unknown: null";
     let spec = ", internalTrafficPolicy: Cluster, sessionAffinity: None, publishNotReadyAddresses: false";
     let found = import_yaml_text(&(deployment_yaml(pod, "  paused: false\n") + &service_yaml(spec)));
-    assert_eq!((gap_ids(&found).len(), found.counts.lost), (0, 0));
+    assert_eq!((unsimulated_input_ids(&found).len(), found.counts.lost), (0, 0));
     assert_unsimulated(&workload_yaml("DaemonSet", "runtimeClassName: nvidia", ""), &[]);
     assert_unsimulated(&deployment_yaml("runtimeClassName: nvidia", "  replicas: 0\n"), &[]);
 }
@@ -38,7 +41,7 @@ fn defaults_and_harmless_values_are_not_reported() {
 #[test]
 fn an_unknown_field_outside_the_pod_template_is_listed_but_not_flagged_as_a_risk() {
     let found = import_yaml_text(&deployment_yaml("", "  surprise: 1\n"));
-    assert!(gap_ids(&found).is_empty() && lists_field_as_unsupported(&found, "surprise"));
+    assert!(unsimulated_input_ids(&found).is_empty() && lists_field_as_unsupported(&found, "surprise"));
 }
 
 #[test]
@@ -53,7 +56,9 @@ fn unsimulated_input_keeps_its_id_across_edits_and_updates_its_location() {
 
 #[test]
 fn unsupported_service_fields_are_flagged_only_if_they_can_lose_requests() {
-    let of = |kind: &str, spec: &str| gap_ids(&import_yaml_text(&(workload_yaml(kind, "", "") + &service_yaml(spec))));
+    let of = |kind: &str, spec: &str| {
+        unsimulated_input_ids(&import_yaml_text(&(workload_yaml(kind, "", "") + &service_yaml(spec))))
+    };
     assert_eq!(of("Deployment", ", internalTrafficPolicy: Local"), ["field:default/web:internalTrafficPolicy"]);
     assert_eq!(of("DaemonSet", ", internalTrafficPolicy: Local"), [""; 0]);
     assert_eq!(of("Deployment", ", publishNotReadyAddresses: true"), ["field:default/web:publishNotReadyAddresses"]);
@@ -63,7 +68,7 @@ fn unsupported_service_fields_are_flagged_only_if_they_can_lose_requests() {
 #[test]
 fn annotations_are_classified_under_known_prefixes_only() {
     let on_service = |key: &str| {
-        gap_ids(&import_yaml_text(
+        unsimulated_input_ids(&import_yaml_text(
             &(deployment_yaml("", "")
                 + &insert_annotation(&service_yaml(", type: LoadBalancer"), "metadata: {", &format!("{key}: a"))),
         ))
@@ -75,7 +80,11 @@ fn annotations_are_classified_under_known_prefixes_only() {
         assert_eq!(on_service(&format!("{aws}{name}")), [format!("field:default/web:{aws}{name}")]);
     }
     let on_pod = |annotation: &str| {
-        gap_ids(&import_yaml_text(&insert_annotation(&deployment_yaml("", ""), "    metadata: {", annotation)))
+        unsimulated_input_ids(&import_yaml_text(&insert_annotation(
+            &deployment_yaml("", ""),
+            "    metadata: {",
+            annotation,
+        )))
     };
     assert_eq!(on_pod("dapr.io/enabled: 'true'"), ["field:default/web:dapr.io/enabled"]);
     assert_eq!(on_pod("dapr.io/enabled: 'false'"), [""; 0]);
@@ -92,7 +101,7 @@ fn unsupported_node_fields_share_one_report_id_that_survives_node_replacement() 
         )
     };
     let found = import_yaml_text(&(node("a") + &node("b")));
-    assert_eq!(gap_ids(&found), ["field:nodes:conditions"]);
+    assert_eq!(unsimulated_input_ids(&found), ["field:nodes:conditions"]);
     assert!(found.scenario.contains("(and 1 more like it)"));
 
     let pod_on = |node: &str| {
@@ -102,7 +111,9 @@ fn unsupported_node_fields_share_one_report_id_that_survives_node_replacement() 
     };
     assert_unsimulated(&(node("a") + &pod_on("a")), &["field:nodes:conditions"]);
     let idle = import_yaml_text(&(node("a") + &pod_on("ready")));
-    assert!(gap_ids(&idle).is_empty() && idle.scenario.contains("node.kubernetes.io/not-ready:NoSchedule"));
+    assert!(
+        unsimulated_input_ids(&idle).is_empty() && idle.scenario.contains("node.kubernetes.io/not-ready:NoSchedule")
+    );
 }
 
 #[test]
@@ -147,7 +158,7 @@ fn a_service_or_ingress_that_reaches_no_pod_is_reported_as_not_simulated() {
     let manifests = web.clone() + &leader("name: leader");
     assert_unsimulated(&manifests, &["no-pods:default/leader"]);
     let found = import_yaml_text(&(manifests.clone() + &ingress_manifest("{name: leader}")));
-    assert_eq!(gap_ids(&found), ["no-pods:default/leader"]);
+    assert_eq!(unsimulated_input_ids(&found), ["no-pods:default/leader"]);
     assert!(found.scenario.contains("Ingress door reaches no pod") && !found.scenario.contains("more like it"));
     assert_unsimulated(&(web.clone() + &ingress_manifest("{name: redirect, port: {name: use-annotation}}")), &[]);
 
@@ -155,12 +166,15 @@ fn a_service_or_ingress_that_reaches_no_pod_is_reported_as_not_simulated() {
     let dump =
         web + &leader("name: leader, uid: a") + &flow_style_manifest("v1", "Pod", "name: p, labels: {app: web}", pod);
     assert!(
-        gap_ids(&import_yaml_text(&dump)).is_empty()
+        unsimulated_input_ids(&import_yaml_text(&dump)).is_empty()
             && lists_field_as_unsupported(&import_yaml_text(&dump), "Service leader")
     );
 
     let wanted = ObjectFilter { selector: Some(rollproof::import::Selector::default()), ..ObjectFilter::default() };
-    assert_eq!(gap_ids(&import_with_options(&manifests, &Options { wanted, ..Options::default() })), [""; 0]);
+    assert_eq!(
+        unsimulated_input_ids(&import_with_options(&manifests, &Options { wanted, ..Options::default() })),
+        [""; 0]
+    );
 }
 
 #[test]
@@ -194,7 +208,7 @@ fn a_gateway_is_reported_as_not_simulated_unless_its_proxies_are_known() {
     let of_class = |class: &str| {
         let gateway =
             flow_style_manifest(api, "Gateway", "name: edge", &format!("spec: {{gatewayClassName: {class}}}"));
-        gap_ids(&import_yaml_text(&(deployment_yaml("", "") + &service_yaml("") + &route + &gateway)))
+        unsimulated_input_ids(&import_yaml_text(&(deployment_yaml("", "") + &service_yaml("") + &route + &gateway)))
     };
     assert_eq!(of_class("envoy"), ["gateway:default/edge"]);
     assert_eq!(of_class("gke-l7-global-external-managed"), [""; 0]);
@@ -207,7 +221,7 @@ fn pdb_that_selects_no_pods_is_a_warning() {
         &(deployment_yaml("", "") + &flow_style_manifest("policy/v1", "PodDisruptionBudget", "name: b", spec)),
     );
     assert!(
-        gap_ids(&found).is_empty()
+        unsimulated_input_ids(&found).is_empty()
             && found.warnings().any(|it| it.text.contains("PodDisruptionBudget b selects no pods"))
     );
 }
@@ -219,7 +233,7 @@ fn a_priority_class_can_forbid_preemption() {
     for pod in ["priorityClassName: c", "priorityClassName: c, preemptionPolicy: Never"] {
         let found = import_yaml_text(&(deployment_yaml(pod, "") + &class));
         assert_eq!(
-            (scenario_value(&found, "[app.web]", "preempts").as_deref(), gap_ids(&found).len()),
+            (scenario_value(&found, "[app.web]", "preempts").as_deref(), unsimulated_input_ids(&found).len()),
             (Some("false"), 0)
         );
     }
@@ -242,7 +256,7 @@ fn unread_files_are_reported_as_not_simulated() {
     let found = import(&files, &Options::default()).unwrap();
     let short = |id: &String| format!("{}:{}", id.split(':').next().unwrap(), id.rsplit(['/', ':']).next().unwrap());
     assert_eq!(
-        gap_ids(&found).iter().map(short).collect::<Vec<_>>(),
+        unsimulated_input_ids(&found).iter().map(short).collect::<Vec<_>>(),
         ["terraform:cluster.tf", "terraform:module.tf", "terraform:plan.json", "unrendered:chart.yaml"]
     );
     assert!(found.scenario.contains("cluster.tf:2\""));

@@ -26,7 +26,7 @@ fn without_nodes_anti_affinity_over_unknown_or_restricted_domains_is_flagged() {
     ] {
         assert_unsimulated(&deployment_yaml(&pod, THREE_REPLICAS_YAML), &["field:default/web:topologyKey"]);
         assert_eq!(
-            gap_ids(&import_yaml_text(&deployment_yaml(&pod, ""))),
+            unsimulated_input_ids(&import_yaml_text(&deployment_yaml(&pod, ""))),
             [""; 0],
             "one pod needs only one domain: {pod}"
         );
@@ -44,7 +44,7 @@ fn without_nodes_anti_affinity_over_unknown_or_restricted_domains_is_flagged() {
 fn a_probe_on_an_undefined_port_name_is_flagged_if_it_keeps_the_pods_unready() {
     let with = |probe: &str| {
         let other = "{name: b, ports: [{name: admin, containerPort: 81}]}";
-        gap_ids(&import_yaml_text(&deployment_yaml(
+        unsimulated_input_ids(&import_yaml_text(&deployment_yaml(
             &format!("containers: [{{name: a, ports: [{{name: http}}], {probe}}}, {other}]"),
             "",
         )))
@@ -133,7 +133,7 @@ fn pdb_that_misses_its_workload_by_an_omitted_namespace_or_a_typo_is_flagged() {
 fn a_terminating_pod_with_a_finalizer_is_reported_as_not_simulated() {
     let with = |finalizer: &str| {
         let metadata = format!("name: old, deletionTimestamp: '2025-01-01T00:00:00Z', finalizers: [{finalizer}]");
-        gap_ids(&import_yaml_text(
+        unsimulated_input_ids(&import_yaml_text(
             &(deployment_yaml("", "")
                 + &flow_style_manifest("v1", "Pod", &metadata, "spec: {nodeName: a, containers: [{name: a}]}")),
         ))
@@ -167,7 +167,7 @@ fn of_two_load_balancers_the_one_with_local_traffic_policy_is_simulated() {
 #[test]
 fn resources_that_generate_other_objects_are_reported_as_not_simulated() {
     let with = |api, kind, metadata| {
-        gap_ids(&import_yaml_text(
+        unsimulated_input_ids(&import_yaml_text(
             &(deployment_yaml("", "") + &flow_style_manifest(api, kind, metadata, "spec: {a: b}")),
         ))
     };

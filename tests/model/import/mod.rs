@@ -30,8 +30,8 @@ struct ScenarioRow {
 
 /// Parses the settings of an imported scenario's TOML. Returns those with a comment, after or above them, that says
 /// whether the value was read, assumed or set by an option.
-fn scenario_rows(imported: &Imported) -> Vec<ScenarioRow> {
-    const ORIGINS: [&str; 3] = ["# read ", "# assumed: ", "# set by "];
+fn parse_scenario_settings(imported: &Imported) -> Vec<ScenarioRow> {
+    const VALUE_ORIGIN_COMMENT_PREFIXES: [&str; 3] = ["# read ", "# assumed: ", "# set by "];
     let (mut rows, mut header, mut previous) = (Vec::new(), "", "");
     let mut lines = imported.scenario.lines().peekable();
     while let Some(line) = lines.next() {
@@ -43,9 +43,10 @@ fn scenario_rows(imported: &Imported) -> Vec<ScenarioRow> {
             while let Some(more) = lines.next_if(|next| next.starts_with([' ', ']'])) {
                 text = text + "\n" + more;
             }
-            let comment = ORIGINS.iter().filter_map(|origin| text.find(&format!("  {origin}"))).min();
+            let comment =
+                VALUE_ORIGIN_COMMENT_PREFIXES.iter().filter_map(|origin| text.find(&format!("  {origin}"))).min();
             let (value, origin) = comment.map_or((&text[..], previous), |at| (&text[..at], &text[at + 2..]));
-            if ORIGINS.iter().any(|known| origin.starts_with(known)) {
+            if VALUE_ORIGIN_COMMENT_PREFIXES.iter().any(|known| origin.starts_with(known)) {
                 let (header, key, value) = (header.to_owned(), key.to_owned(), value.to_owned());
                 rows.push(ScenarioRow { header, key, value, is_assumed: origin.starts_with("# assumed: ") });
             }
@@ -65,7 +66,10 @@ fn scenario_rows(imported: &Imported) -> Vec<ScenarioRow> {
 
 /// Returns the first value of `key` in the tables with this header.
 fn scenario_value(imported: &Imported, header: &str, key: &str) -> Option<String> {
-    scenario_rows(imported).into_iter().find(|row| row.header == header && row.key == key).map(|row| row.value)
+    parse_scenario_settings(imported)
+        .into_iter()
+        .find(|row| row.header == header && row.key == key)
+        .map(|row| row.value)
 }
 
 /// Imports `manifests` and returns the value of a key of `[app.web]`, or `unset`.
@@ -75,7 +79,7 @@ fn imported_web_value(manifests: &str, key: &str) -> String {
 
 /// Whether the import assumed the value of `key` for the workload `web`, instead of reading it from the manifests.
 fn is_web_key_assumed(imported: &Imported, key: &str) -> bool {
-    scenario_rows(imported).iter().any(|row| row.header == "[app.web]" && row.key == key && row.is_assumed)
+    parse_scenario_settings(imported).iter().any(|row| row.header == "[app.web]" && row.key == key && row.is_assumed)
 }
 
 fn lists_field_as_unsupported(imported: &Imported, field: &str) -> bool {
@@ -105,7 +109,7 @@ fn service_yaml(spec: &str) -> String {
 }
 
 /// Returns the ids of the input that the import could not simulate, and asserts that the scenario lists each.
-fn gap_ids(imported: &Imported) -> Vec<String> {
+fn unsimulated_input_ids(imported: &Imported) -> Vec<String> {
     let json = imported.json();
     let gaps = json["gaps"].as_array().unwrap().iter();
     let ids: Vec<String> = gaps.map(|gap| gap["id"].as_str().unwrap().to_owned()).collect();
@@ -117,7 +121,7 @@ fn gap_ids(imported: &Imported) -> Vec<String> {
 /// Imports `manifests`, and asserts the ids of exactly the input that could not be simulated.
 #[track_caller]
 fn assert_unsimulated(manifests: &str, expected_ids: &[&str]) {
-    assert_eq!(gap_ids(&import_yaml_text(manifests)), expected_ids, "{manifests}");
+    assert_eq!(unsimulated_input_ids(&import_yaml_text(manifests)), expected_ids, "{manifests}");
 }
 
 /// Imports `manifests`, and asserts the TOML value of `key` for the workload `web` (`unset` if it is absent).

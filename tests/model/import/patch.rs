@@ -55,7 +55,7 @@ fn scenario_at_minor_version(minor: u16) -> Scenario {
 }
 
 /// A real `Advice`, in which the tests put their own suggested changes. Only `advise` can construct the type.
-static BASE_ADVICE: LazyLock<Advice> = LazyLock::new(|| {
+static ADVICE_TEMPLATE: LazyLock<Advice> = LazyLock::new(|| {
     let mut question = AdviseOptions::default();
     question.seeds = 1;
     advise(&scenario_at_minor_version(33), &question, &mut exec_options(1)).unwrap()
@@ -70,7 +70,7 @@ fn patch_for_minor_version(minor: u16, manifests: &str, assignments: &[&str]) ->
         AdvisedChange { path, of, value, about: "", cost: "", field: "", without: SeedResults::default() }
     };
     let files = InputFiles::of_text("all.yaml", manifests).unwrap_or_else(|error| panic!("{error}"));
-    let mut advice = BASE_ADVICE.clone();
+    let mut advice = ADVICE_TEMPLATE.clone();
     advice.changes = assignments.iter().map(change).collect();
     let patch = Patch::new(&advice, &scenario_at_minor_version(minor), &files, &options)
         .unwrap_or_else(|error| panic!("{error}"));
@@ -93,14 +93,14 @@ impl PatchResult {
     }
 
     /// Returns the name and contents of each object's patch file, in the order in which they are applied.
-    fn object_files(&self) -> Vec<(String, String)> {
+    fn patch_files_for_objects(&self) -> Vec<(String, String)> {
         let mut files = self.patch.files();
         files.retain(|(name, _)| name != "kustomization.yaml" && name != Patch::SCRIPT);
         files
     }
 
     fn file_names(&self) -> Vec<String> {
-        self.object_files().into_iter().map(|(name, _)| name).collect()
+        self.patch_files_for_objects().into_iter().map(|(name, _)| name).collect()
     }
 
     /// Returns the value of `key` for the workload `web`, as imported from the patched manifests, or `unset`.
@@ -114,8 +114,10 @@ impl PatchResult {
     }
 
     /// Asserts that the one advised change could not be patched, and returns the instruction for making it manually.
-    fn manual_instruction(&self) -> &str {
-        let ([manual], [], []) = (&self.patch.manual[..], &self.patch.included[..], &self.object_files()[..]) else {
+    fn manual_change_instruction(&self) -> &str {
+        let ([manual], [], []) =
+            (&self.patch.manual[..], &self.patch.included[..], &self.patch_files_for_objects()[..])
+        else {
             panic!("{:#?}", self.patch)
         };
         &manual.instruction
@@ -154,7 +156,7 @@ spec:
                 # routing to it. Needs Kubernetes 1.30 or later.
                 seconds: 60
 ";
-    assert_eq!(patch.object_files()[0].1, expected);
+    assert_eq!(patch.patch_files_for_objects()[0].1, expected);
     patch.assert_web_setting("pre_stop", "\"60s\"");
     patch.assert_web_setting("grace", "\"65s\"");
 }
@@ -187,7 +189,7 @@ fn pre_stop_patch_uses_a_handler_type_that_the_cluster_and_image_support() {
     let distroless = web_manifests_with_containers(&WEB_CONTAINER_YAML.replace("shop/web", "gcr.io/distroless/java"));
     assert!(
         patch_for_minor_version(29, &distroless, &["pre_stop='10s'"])
-            .manual_instruction()
+            .manual_change_instruction()
             .contains("no `sleep` program")
     );
 }
@@ -209,7 +211,7 @@ fn sleep_is_prepended_to_a_shell_hook_and_other_hooks_need_a_manual_change() {
         assert_eq!([patch.patched_web_setting("pre_stop"), patch.patched_web_setting("grace")], ["\"10s\"", grace]);
     }
     for command in ["/wait-shutdown", "sh, -c, 'leave --password hunter2'"] {
-        assert!(of(command).manual_instruction().contains("add the sleep at its start"), "{command}");
+        assert!(of(command).manual_change_instruction().contains("add the sleep at its start"), "{command}");
     }
 }
 
@@ -248,7 +250,7 @@ fn a_readiness_probe_reuses_a_health_endpoint_and_never_probes_udp() {
             && tcp.has_note_containing("503")
     );
     let udp = web_manifests_with_containers(WEB_CONTAINER_YAML).replace("port: 80,", "port: 80, protocol: UDP,");
-    assert!(patch_manifests(&udp, &["readiness={}"]).manual_instruction().contains("no TCP port"));
+    assert!(patch_manifests(&udp, &["readiness={}"]).manual_change_instruction().contains("no TCP port"));
 }
 
 #[test]
@@ -263,7 +265,7 @@ fn startup_probe_copies_the_liveness_check_unless_it_may_contain_a_credential() 
     let patch = of("ping, '6379'");
     assert!(patch.file_text("deployment-web.yaml").contains("- ping\n                - \"6379\"\n"));
     patch.assert_web_setting("startup", "{ period = \"5s\", failure_threshold = 24 }");
-    assert!(of("ping, --password=hunter2").manual_instruction().contains("credential"));
+    assert!(of("ping, --password=hunter2").manual_change_instruction().contains("credential"));
 }
 
 #[test]
@@ -296,7 +298,7 @@ fn no_pod_gets_a_second_pdb() {
         flow_style_manifest("policy/v1", "PodDisruptionBudget", "name: all", "spec: {minAvailable: 9, selector: {}}");
     assert!(
         patch_manifests(&(both.clone() + &budget), &["pdb={max_unavailable=1}"])
-            .manual_instruction()
+            .manual_change_instruction()
             .contains("PodDisruptionBudget all")
     );
     for (manifests, set) in [
@@ -394,7 +396,7 @@ fn load_balancer_settings_go_to_the_service_and_the_namespace() {
             .contains("stickiness.enabled=true,deregistration_delay.timeout_seconds=60,target_")
     );
     let gate = ["load_balancer.readiness_gate=true"];
-    assert!(patch_manifests(&nlb, &gate).manual_instruction().contains("kubectl label namespace"));
+    assert!(patch_manifests(&nlb, &gate).manual_change_instruction().contains("kubectl label namespace"));
     let namespace = flow_style_manifest("v1", "Namespace", "name: default", "spec: {}");
     patch_manifests(&(nlb + &namespace), &gate).assert_web_setting("load_balancer.readiness_gate", "true");
 }
@@ -420,13 +422,15 @@ fn operator_and_helm_managed_objects_get_a_note_on_where_to_make_the_change() {
             &["replicas=2"],
         )
     };
-    assert!(with("ownerReferences: [{kind: Grafana, name: main}]").manual_instruction().contains("in Grafana main"));
+    assert!(
+        with("ownerReferences: [{kind: Grafana, name: main}]").manual_change_instruction().contains("in Grafana main")
+    );
     let helm = with("labels: {app.kubernetes.io/managed-by: Helm}");
     assert!(helm.has_note_containing("chart's values") && helm.patched_web_setting("replicas") == "2");
     // `on_sigterm` is not a manifest field, so the user gets an instruction for a manual change instead of a patch.
     assert_eq!(
         patch_manifests(&web_manifests_with_containers(WEB_CONTAINER_YAML), &["on_sigterm=\"drain\""])
-            .manual_instruction(),
+            .manual_change_instruction(),
         "Application web: on SIGTERM, stop accepting connections, answer on open ones with `Connection: close` \
          or GOAWAY, and finish the requests in flight."
     );

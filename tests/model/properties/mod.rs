@@ -17,7 +17,7 @@ use crate::common::{assert_conserved, parse, run};
 /// An upper bound on the events of these small scenarios in six simulated hours, excluding traffic.
 const MAX_EVENTS_WITHOUT_TRAFFIC: u64 = 300_000;
 
-const EVENTS_PER_ATTEMPT_MAX: u64 = 8;
+const MAX_EVENTS_PER_REQUEST_ATTEMPT: u64 = 8;
 
 /// 64 cases with a fixed seed, unless `PROPTEST_CASES` or `PROPTEST_RNG_SEED` is set. Failures are not written to the
 /// source tree.
@@ -41,10 +41,10 @@ fn try_run(scenario: &Scenario, seed: u64) -> Option<FinishedRun> {
     }
 }
 
-fn assert_consistent(scenario: &Scenario, outcome: &Outcome) {
+fn assert_outcome_is_self_consistent(scenario: &Scenario, outcome: &Outcome) {
     assert_conserved(outcome);
     assert!(
-        outcome.events < MAX_EVENTS_WITHOUT_TRAFFIC + EVENTS_PER_ATTEMPT_MAX * outcome.requests.attempts,
+        outcome.events < MAX_EVENTS_WITHOUT_TRAFFIC + MAX_EVENTS_PER_REQUEST_ATTEMPT * outcome.requests.attempts,
         "{} events",
         outcome.events
     );
@@ -91,7 +91,7 @@ fn assert_request_stats(share: &Share, outcome: &Outcome) {
     }
 }
 
-fn assert_verdict_has_its_reasons(outcome: &Outcome) {
+fn assert_verdict_matches_violations(outcome: &Outcome) {
     let limited = outcome.reasons.iter().any(|reason| reason.law == "limit");
     let broken = outcome.reasons.iter().any(|reason| reason.law != "limit");
     let expected = match (broken, limited) {
@@ -150,7 +150,7 @@ fn assert_upgraded(scenario: &Scenario, trace: &Trace) {
     }
 }
 
-fn cluster_side_of_outcome(outcome: &Outcome) -> impl PartialEq + std::fmt::Debug + use<> {
+fn outcome_without_request_results(outcome: &Outcome) -> impl PartialEq + std::fmt::Debug + use<> {
     let outcome = outcome.clone();
     let upgrade = (outcome.upgrade.result, outcome.upgrade.seconds, outcome.upgrade.blocker, outcome.upgrade.steps);
     let counts = (outcome.skew_violations, outcome.pdb_violations, outcome.sim_seconds);
@@ -172,8 +172,8 @@ proptest! {
         let ran = try_run(&scenario, seed);
         prop_assume!(ran.is_some());
         let Some(FinishedRun { outcome, trace: Some(trace) }) = ran else { unreachable!("the history was asked for") };
-        assert_consistent(&scenario, &outcome);
-        assert_verdict_has_its_reasons(&outcome);
+        assert_outcome_is_self_consistent(&scenario, &outcome);
+        assert_verdict_matches_violations(&outcome);
         assert_steps_well_formed(&outcome);
         assert_trace_is_ordered(&outcome, &trace);
         // Check node versions only for strategies that upgrade every node. A custom plan may skip a node group, and
@@ -203,7 +203,7 @@ proptest! {
         let pair = run_both_if_healthy(&plan.without_feedback(), &plan.without_feedback().without_clients(), seed);
         prop_assume!(pair.is_some());
         let Some((with, without)) = pair else { unreachable!("assumed") };
-        prop_assert_eq!(cluster_side_of_outcome(&with), cluster_side_of_outcome(&without));
+        prop_assert_eq!(outcome_without_request_results(&with), outcome_without_request_results(&without));
         prop_assert_eq!(without.requests.sent, 0);
     }
 
@@ -214,7 +214,7 @@ proptest! {
         let Some((before, mut after)) = pair else { unreachable!("assumed") };
         prop_assert!(after.requests.by_client.remove("a0/added").is_some());
         prop_assert_eq!(&before.requests.by_client, &after.requests.by_client);
-        prop_assert_eq!(cluster_side_of_outcome(&before), cluster_side_of_outcome(&after));
+        prop_assert_eq!(outcome_without_request_results(&before), outcome_without_request_results(&after));
     }
 
     #[test]
@@ -240,7 +240,7 @@ proptest! {
         let pair = run_both_if_healthy(&plan, &plan.with_unreached_limit(), seed);
         prop_assume!(pair.is_some());
         let Some((without, with)) = pair else { unreachable!("assumed") };
-        prop_assert_eq!(cluster_side_of_outcome(&without), cluster_side_of_outcome(&with));
+        prop_assert_eq!(outcome_without_request_results(&without), outcome_without_request_results(&with));
         // Compare the request counts, except in-flight and abandoned ones, which only per-request mode tells apart.
         let request_counts = |outcome: &Outcome| {
             let Requests { sent, lost, exposed_s, by_cause, .. } = outcome.requests.clone();
@@ -250,7 +250,7 @@ proptest! {
     }
 
     #[test]
-    fn time_at_risk_agrees_in_interval_and_per_request_modes(plan in any_scenario(), seed in any::<u64>()) {
+    fn aggregated_and_per_request_traffic_models_agree_on_the_time_requests_are_at_risk(plan in any_scenario(), seed in any::<u64>()) {
         let plan = plan.without_feedback().with_default_latency().with_one_hour_limit();
         let pair = run_both_if_healthy(&plan, &plan.in_per_request_mode(), seed);
         prop_assume!(pair.is_some());

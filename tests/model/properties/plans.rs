@@ -119,7 +119,7 @@ const KOPS_SURGE_SETTINGS: &[&[&str]] = &[
     &["max_unavailable = 2", "max_unavailable = \"50%\""],
 ];
 
-const WORKLOAD_SETTINGS: &[&[&str]] = &[
+const WORKLOAD_SETTING_CHOICES: &[&[&str]] = &[
     &["pre_stop = \"5s\"", "pre_stop = \"40s\""],
     &["grace = \"0s\"", "grace = \"1s\"", "grace = \"90s\""],
     &["on_sigterm = \"close-idle\"", "on_sigterm = \"drain\"", "on_sigterm = \"ignore\""],
@@ -160,7 +160,7 @@ const PDB_RULES: &[&str] = &[
 
 /// The request rate of a client group that picks no other. It is low because per-request mode simulates every request
 /// of several hours.
-const USUAL_RPS: u32 = 2;
+const DEFAULT_CLIENT_REQUESTS_PER_SEC: u32 = 2;
 
 const CLIENT_SETTINGS: &[&[&str]] = &[
     &["connections = \"kept-alive\"", "connections = \"stream\"", "connections = \"new\""],
@@ -241,7 +241,7 @@ const UPGRADE_PHASE_NAMES: &[&str] =
     &["premarked", "cordoned", "draining", "detaching", "transition", "booting", "joining", "gate", "soak"];
 
 /// The strategies that are implemented as a list of stages, like a custom upgrade plan.
-const STAGED_STRATEGIES: &[&str] = &[
+const STAGE_BASED_STRATEGY_NAMES: &[&str] = &[
     "kubeadm",
     "kubespray",
     "cluster-api",
@@ -279,7 +279,11 @@ const STAGED_STRATEGIES: &[&str] = &[
 /// Generates a custom upgrade plan from random steps: an optional control-plane stage and a worker stage.
 fn any_custom_plan() -> impl Strategy<Value = Vec<&'static str>> {
     let masters = prop::option::of(select(CONTROL_PLANE_STAGES));
-    let stage = (select(WORKER_STEPS), any_lines_from(WORKER_STAGE_SETTINGS), any_lines_from(ERROR_POLICIES));
+    let stage = (
+        select(WORKER_UPGRADE_STEP_CHOICES),
+        any_lines_from(WORKER_STAGE_SETTINGS),
+        any_lines_from(ON_ERROR_SETTING_CHOICES),
+    );
     let window = prop::option::weighted(0.2, select(&["window_duration = \"30m\"\nwindow_every = \"1h\""][..]));
     (masters, stage, window).prop_map(|(masters, (steps, stage, ends), window)| {
         let mut lines: Vec<&'static str> = window.into_iter().collect();
@@ -297,7 +301,7 @@ const CONTROL_PLANE_STAGES: &[&str] = &[
     "steps = [{ swap = [\"etcd\", \"kube-apiserver\"], deadline = \"5m\", rollback = true }, { gate = [\"etcd-spare\"], deadline = \"5m\" }]",
     "lock_period = \"1m\"\nlock_ttl = \"2m\"\nselect = \"all\"\nsteps = [\"reboot\", { gate = [\"node-ready\"] }]",
 ];
-const WORKER_STEPS: &[&str] = &[
+const WORKER_UPGRADE_STEP_CHOICES: &[&str] = &[
     "steps = [{ drain = { timeout = \"2m\", on_deadline = \"force\" } }]\nsurge = \"100%\"\npremark = \"cordon\"\nfinish = [{ soak = \"3m\", rollback_after = \"1m\" }, \"retire-old\"]\ncancel_after = \"5m\"",
     "steps = [\"cordon\", { drain = { timeout = \"5m\" } }, \"reimage\", { gate = [\"node-ready\"] }, \"uncordon\"]\nsurge = { per_zone = 1, least = 1 }\nfinish = [\"remove-extras\"]",
     "steps = [{ surge = 1, deadline = \"10m\" }, \"cordon\", \"exclude\", { drain = { delete_after = \"1m\", critical_last = true, skip_wait = \"30s\" } }, \"replace\"]",
@@ -319,14 +323,14 @@ const WORKER_STAGE_SETTINGS: &[&[&str]] = &[
     &["together = true"],
     &["before = { gate = [\"api\", \"group-ready\"], deadline = \"5m\" }"],
 ];
-const ERROR_POLICIES: &[&[&str]] = &[&[
+const ON_ERROR_SETTING_CHOICES: &[&[&str]] = &[&[
     "on_error = { drain = \"put-back\", api = { retry = \"5s\" } }",
     "on_error = { drain = { quarantine = 1 }, gate = \"ignore\" }",
     "on_error = { drain = \"stop-group\", provision = \"retry\", gate = \"hold\" }",
     "on_error = { drain = \"ignore\", api = \"ignore\", gate = \"ignore\" }",
 ]];
 
-const TOOL_SETTINGS: &[(&str, &[&str])] = &[
+const SETTING_CHOICES_BY_STRATEGY: &[(&str, &[&str])] = &[
     ("gke-blue-green", &["cancel_after = \"4m\"", "batch = 0", "rollback_after = \"20m\"\nrespect_pdb = true"]),
     ("gke-surge", &["maintenance_window_duration = \"4m\"", "drain_limit = \"3m\"\nmax_unavailable = 2"]),
     ("aks-blue-green", &["cancel_after = \"4m\"", "drain_batch_size = \"50%\""]),
@@ -366,9 +370,9 @@ const TOOL_SETTINGS: &[(&str, &[&str])] = &[
 /// Generates a strategy other than kOps: with its defaults, with specific settings, or as a custom plan.
 fn any_strategy_except_kops() -> impl Strategy<Value = (&'static str, Vec<&'static str>)> {
     let ways: Vec<(&'static str, &'static str)> =
-        TOOL_SETTINGS.iter().flat_map(|(name, ways)| ways.iter().map(move |way| (*name, *way))).collect();
+        SETTING_CHOICES_BY_STRATEGY.iter().flat_map(|(name, ways)| ways.iter().map(move |way| (*name, *way))).collect();
     prop_oneof![
-        select(STAGED_STRATEGIES).prop_map(|name| (name, Vec::new())),
+        select(STAGE_BASED_STRATEGY_NAMES).prop_map(|name| (name, Vec::new())),
         select(ways).prop_map(|(name, way)| (name, vec![way])),
         any_custom_plan().prop_map(|lines| ("plan", lines)),
     ]
@@ -418,7 +422,7 @@ fn any_app() -> impl Strategy<Value = RandomWorkload> {
     let groups = prop::collection::vec(any_client_group(), 0..=3);
     let budget = prop::option::of(select(PDB_RULES));
     let pool = prop::option::weighted(0.2, 0_usize..3);
-    (0_u32..=6, any_lines_from(WORKLOAD_SETTINGS), budget, pool, any::<bool>(), groups).prop_map(
+    (0_u32..=6, any_lines_from(WORKLOAD_SETTING_CHOICES), budget, pool, any::<bool>(), groups).prop_map(
         |(replicas, manners, budget, pool, balanced, groups)| RandomWorkload {
             replicas,
             settings: manners,
@@ -588,7 +592,7 @@ impl RandomScenario {
                 let _ = writeln!(text, "{line}");
             }
             if !group.settings.iter().any(|line| line.starts_with("rps")) {
-                let _ = writeln!(text, "rps = {USUAL_RPS}");
+                let _ = writeln!(text, "rps = {DEFAULT_CLIENT_REQUESTS_PER_SEC}");
             }
             if self.forces_per_request_mode {
                 text.push_str("mode = \"per-request\"\n");

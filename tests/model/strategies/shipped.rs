@@ -34,7 +34,7 @@ fn scenario_names() -> Vec<String> {
     names
 }
 
-fn parse_expectation(name: &str) -> ExpectedResult {
+fn expected_result_from_header_comment(name: &str) -> ExpectedResult {
     let text = std::fs::read_to_string(scenarios_dir().join(format!("{name}.toml"))).expect("it is there");
     let comment: Vec<&str> = text.lines().take_while(|line| line.starts_with('#')).collect();
     let comment = comment.iter().map(|line| line.trim_start_matches(['#', ' '])).collect::<Vec<_>>().join(" ");
@@ -66,7 +66,7 @@ fn each_strategy_has_a_best_case_and_a_worst_case_scenario() {
 fn every_scenario_of_a_strategy_ends_as_its_comment_says() {
     let mut wrong = String::new();
     for name in scenario_names() {
-        let claim = parse_expectation(&name);
+        let claim = expected_result_from_header_comment(&name);
         assert!(
             claim.invariants_hold == claim.violated_invariants.is_empty(),
             "{name} expects neither `holds` nor `refuted (LAWS)`"

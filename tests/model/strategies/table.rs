@@ -148,7 +148,7 @@ fn drain_concurrency_and_order(trace: &Trace) -> (usize, String) {
     (most, if order.is_empty() { "-".to_owned() } else { order.join(" ") })
 }
 
-fn upfront_cordon_column(trace: &Trace) -> &'static str {
+fn upfront_cordon_table_cell(trace: &Trace) -> &'static str {
     let mut cordoned = 0;
     for record in &trace.records {
         match record.fact {
@@ -167,7 +167,7 @@ fn upfront_cordon_column(trace: &Trace) -> &'static str {
 
 /// Returns two cells of the strategy comparison table: whether the tool stops the etcd leader's node while it leads,
 /// and whether it removes control-plane nodes from the API load balancer before they stop.
-fn leader_and_api_columns(trace: &Trace) -> (&'static str, &'static str) {
+fn etcd_leader_and_api_table_cells(trace: &Trace) -> (&'static str, &'static str) {
     let (mut leader, mut stopped_the_leader, mut stopped): (Option<MasterId>, bool, Vec<u32>) =
         (None, false, Vec::new());
     let (mut in_rotation, mut before, mut at_transition) = ([true; 3], 0, [None; 3]);
@@ -209,7 +209,7 @@ fn leader_and_api_columns(trace: &Trace) -> (&'static str, &'static str) {
 }
 
 /// Returns the strategy's cell in the rollback column: whether the tool rolls back by itself, or the user can.
-fn rollback_column(name: &str) -> &'static str {
+fn rollback_support_table_cell(name: &str) -> &'static str {
     let has = |key: &str| {
         let strategy = CATALOG.iter().find(|strategy| strategy.entry.name == name).expect("it is listed");
         strategy.entry.settings.iter().any(|setting| setting.key == key)
@@ -236,11 +236,11 @@ fn measure_strategy(name: &'static str) -> StrategyRow {
     if (2..=4).any(|seed| other(seed) != order) {
         order = "any".to_owned();
     }
-    let (leader, api) = leader_and_api_columns(&trace);
+    let (leader, api) = etcd_leader_and_api_table_cells(&trace);
     let hidden = outcome.etcd.is_none();
     let etcd = outcome.etcd.as_ref().map_or("hidden".to_owned(), |etcd| format!("{} of 3", etcd.min_members));
     let blocked = blocked_drain_result(name);
-    let back = rollback_column(name);
+    let back = rollback_support_table_cell(name);
     let passes = "app.web.load_balancer={ preset = \"elb-classic\", next_tries = 0 }";
     let outside = run(&load_with_strategy("book-ch18-external", name, &[passes]), 1).requests.lost;
     StrategyRow {
@@ -248,7 +248,7 @@ fn measure_strategy(name: &'static str) -> StrategyRow {
         blocked_drain: blocked,
         peak_extra_nodes: peak_extra_nodes(&trace),
         concurrent_drains: out,
-        upfront_cordon: upfront_cordon_column(&trace),
+        upfront_cordon: upfront_cordon_table_cell(&trace),
         etcd_leader_handling: if hidden { "hidden" } else { leader },
         min_etcd_members: etcd,
         api_deregistration: api,
@@ -260,7 +260,7 @@ fn measure_strategy(name: &'static str) -> StrategyRow {
     }
 }
 
-fn render_page(rows: &[StrategyRow]) -> String {
+fn render_strategy_comparison_page(rows: &[StrategyRow]) -> String {
     let mut page = format!("{STRATEGY_PAGE_INTRO_MARKDOWN}\n```text\n");
     let _ = writeln!(
         page,
@@ -296,7 +296,7 @@ fn render_page(rows: &[StrategyRow]) -> String {
 fn strategy_differences_page_is_up_to_date() {
     let tools = strategy_names().filter(|name| !["none", "by-hand", "kubectl-drain"].contains(name));
     let rows: Vec<StrategyRow> = tools.map(measure_strategy).collect();
-    let page = render_page(&rows);
+    let page = render_strategy_comparison_page(&rows);
     assert!(page.lines().all(|line| line.chars().count() <= 80), "it fits a terminal:\n{page}");
     let path = crate::common::repository_root().join("src/strategy/differences.md");
     if std::env::var_os("BLESS").is_some() {

@@ -35,7 +35,7 @@ const HTML_REPLAY_FILE: &str = "replay.html";
 const UNSAVED_RUNBOOK_NAME: &str = "shell";
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ShellOptions {
+pub(crate) struct InteractiveShellOptions {
     pub(crate) seed: u64,
     /// The runbook file to load at startup if it exists, and the default destination of the `save` command.
     pub(crate) file: Option<PathBuf>,
@@ -61,7 +61,7 @@ pub(crate) fn run_shell_command(
     }
     runbook::read_at_most_one_runbook(&flags.input.runbook)?;
     let without_runbook = ScenarioArgs { runbook: Vec::new(), ..flags.input.clone() };
-    let options = ShellOptions {
+    let options = InteractiveShellOptions {
         seed: flags.seed,
         file: flags.input.runbook.first().cloned(),
         scenario_args: source::input_and_override_args(&without_runbook),
@@ -78,7 +78,7 @@ pub(crate) fn run_shell_command(
 /// Reads and simulates commands until the input ends. Exits 2 if piped input had a line that was not accepted.
 pub(crate) fn run_interactive_shell(
     cluster: &Scenario,
-    options: &ShellOptions,
+    options: &InteractiveShellOptions,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
     let session = Session::new(cluster.clone(), options.seed);
@@ -90,13 +90,13 @@ pub(crate) fn run_interactive_shell(
         match shell.execute(&command) {
             Ok(ControlFlow::Continue(())) => {}
             Ok(ControlFlow::Break(())) => break,
-            Err(failure @ (Failure::Interrupted(_) | Failure::Internal { .. })) if shell.is_piped() => {
+            Err(failure @ (Failure::Interrupted(_) | Failure::Internal { .. })) if shell.reads_commands_from_pipe() => {
                 return Err(failure);
             }
             Err(failure) => {
                 shell.terminal.interrupt().flag().store(false, Ordering::Relaxed);
                 shell.terminal.print_stderr(failure.to_string().trim_end());
-                exit = if shell.is_piped() { failure.exit_code() } else { exit };
+                exit = if shell.reads_commands_from_pipe() { failure.exit_code() } else { exit };
             }
         }
     }
@@ -109,7 +109,7 @@ pub(crate) fn run_interactive_shell(
 
 struct Shell<'s> {
     session: Session,
-    options: &'s ShellOptions,
+    options: &'s InteractiveShellOptions,
     /// The file that the session was last loaded from or saved to.
     file: Option<PathBuf>,
     /// The runbook text at the last load, save or unsaved-changes warning. Used to detect unsaved commands.
@@ -119,7 +119,7 @@ struct Shell<'s> {
 }
 
 impl Shell<'_> {
-    fn is_piped(&self) -> bool {
+    fn reads_commands_from_pipe(&self) -> bool {
         matches!(self.input, CommandReader::Pipe)
     }
 
@@ -131,7 +131,8 @@ impl Shell<'_> {
 
     fn start(&mut self, cluster: &Scenario) -> Result<(), Failure> {
         self.file.clone_from(&self.options.file);
-        if let Some(file) = self.file.as_deref().and_then(|path| runbook::read_file_or_builtin(path).ok()) {
+        if let Some(file) = self.file.as_deref().and_then(|path| runbook::read_runbook_from_file_or_builtin(path).ok())
+        {
             let loaded = self.session.load(&file.name, &file.text, self.terminal.interrupt().flag());
             loaded.map_err(|error| match error {
                 SessionError::Invalid(refused) => refused.into(),
@@ -165,7 +166,7 @@ impl Shell<'_> {
             };
             match self.input.read(&escaped(&prompt), &self.session)? {
                 ReadLineOutcome::Text(line) => {
-                    if self.is_piped() {
+                    if self.reads_commands_from_pipe() {
                         self.print(&format!("{prompt}{line}"))?;
                     }
                     command.extend([&line, "\n"]);
@@ -183,8 +184,8 @@ impl Shell<'_> {
     /// Whether the shell may end. On a terminal, the first attempt with unsaved commands only warns.
     fn confirm_exit_if_unsaved(&mut self) -> Result<bool, Failure> {
         let runbook = self.session.runbook();
-        let is_unsaved =
-            std::mem::replace(&mut self.last_saved_runbook, runbook) != self.last_saved_runbook && !self.is_piped();
+        let is_unsaved = std::mem::replace(&mut self.last_saved_runbook, runbook) != self.last_saved_runbook
+            && !self.reads_commands_from_pipe();
         if is_unsaved {
             self.print("Your commands are not saved. Type `save FILE` to keep them, or `exit` again.")?;
         }

@@ -6,16 +6,16 @@ use crate::import::apps::App;
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::output::tables::{Origin, toml_string};
-use crate::import::profiles::Profiles;
-use crate::import::profiles::network::GracefulShutdownRule;
+use crate::import::profiles::ProductProfiles;
+use crate::import::profiles::network::GracefulShutdownBehaviour;
 use crate::import::syntax::tree::{Location, YamlRef};
 
 /// Adds the shutdown settings of known software, such as CoreDNS's `lameduck` period. Returns whether those settings
 /// describe the workload's preStop hook.
-pub(crate) fn import_shutdown_from_profile<'a>(
+pub(crate) fn import_known_shutdown_settings<'a>(
     app: &mut App<'a>,
     lookup: &ObjectIndex<'a>,
-    profiles: &Profiles,
+    profiles: &ProductProfiles,
 ) -> bool {
     let Some((profile, shutdown)) = profiles.find_network_setting(app, |rule| rule.shutdown.as_ref()) else {
         return false;
@@ -72,7 +72,7 @@ fn nonempty_config_map_values<'a>(config: &Object<'a>) -> impl Iterator<Item = Y
 /// The shortest shutdown duration that the workload's configuration sets, and its location in the input.
 fn configured_shutdown_duration<'a>(
     app: &App<'a>,
-    shutdown: &GracefulShutdownRule,
+    shutdown: &GracefulShutdownBehaviour,
     lookup: &ObjectIndex<'a>,
 ) -> Option<(Span, Location)> {
     let setting = shutdown.duration_setting_name.as_deref()?;

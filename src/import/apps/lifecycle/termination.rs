@@ -9,7 +9,7 @@ use crate::import::apps::{App, is_mesh_proxy};
 use crate::import::message::{Message, code};
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::output::tables::{Origin, toml_seconds};
-use crate::import::profiles::Profiles;
+use crate::import::profiles::ProductProfiles;
 use crate::import::syntax::tree::YamlRef;
 
 /// The first Kubernetes minor version that enables the preStop `sleep` action by default. Source: KEP-3960.
@@ -20,7 +20,7 @@ pub(crate) const DEFAULT_GRACE_PERIOD_SECONDS: u64 = 30;
 /// The inputs needed to decide whether a preStop hook works, and to report one that does not.
 pub(crate) struct TerminationContext<'c, 'a> {
     pub(crate) object_index: &'c ObjectIndex<'a>,
-    pub(crate) profiles: &'c Profiles,
+    pub(crate) profiles: &'c ProductProfiles,
     /// The Kubernetes version before the upgrade.
     pub(crate) version: Version,
     /// Formats a location as `FILE:LINE`.
@@ -54,7 +54,7 @@ pub(crate) fn import_pod_termination<'a>(
         // use the longest hook, which delays the pod's deletion.
         let chosen_hook = if app.has_clients() { hooks.min_by_key(delay) } else { hooks.max_by_key(delay) };
         let grace = app.pod_spec.u64_at("terminationGracePeriodSeconds");
-        let is_hook_known = shutdown::import_shutdown_from_profile(app, context.object_index, context.profiles);
+        let is_hook_known = shutdown::import_known_shutdown_settings(app, context.object_index, context.profiles);
         if let Some((_, Some(pre_stop))) = chosen_hook.filter(|_| !is_hook_known) {
             write_pre_stop_settings(app, pre_stop, grace);
             warnings.extend(ineffective_hook_warning(app, pre_stop, context));

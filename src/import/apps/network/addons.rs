@@ -4,7 +4,7 @@ use super::services::Service;
 use crate::import::apps::scheduling::live;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::lookup::ObjectIndex;
-use crate::import::profiles::Profiles;
+use crate::import::profiles::ProductProfiles;
 use crate::import::profiles::network::NetworkRole;
 use crate::import::syntax::tree::Location;
 
@@ -32,7 +32,7 @@ pub(crate) fn mark_network_addon_workloads<'a>(
     apps: &mut [App<'a>],
     services: &[Service<'a>],
     lookup: &ObjectIndex<'a>,
-    profiles: &Profiles,
+    profiles: &ProductProfiles,
 ) {
     let replacement = apps
         .iter()
@@ -69,7 +69,11 @@ fn is_cni_plugin(app: &App<'_>) -> bool {
 }
 
 /// The location of the setting that makes a CNI plugin replace kube-proxy, if it is turned on.
-fn kube_proxy_replacement_setting(app: &App<'_>, lookup: &ObjectIndex<'_>, profiles: &Profiles) -> Option<Location> {
+fn kube_proxy_replacement_setting(
+    app: &App<'_>,
+    lookup: &ObjectIndex<'_>,
+    profiles: &ProductProfiles,
+) -> Option<Location> {
     let (_, switch) = profiles.find_network_setting(app, |rule| rule.replaces_kube_proxy.as_ref())?;
     let at =
         lookup.get("ConfigMap", app.object.namespace, &switch.config_map)?.yaml.field("data")?.field(&switch.key)?;
@@ -85,7 +89,7 @@ pub(crate) fn is_cluster_dns(service: &Service<'_>) -> bool {
 }
 
 /// Whether pods send their DNS queries to a cache on their node, which reaches cluster DNS over TCP.
-pub(crate) fn has_node_local_dns(apps: &[App<'_>], profiles: &Profiles) -> bool {
+pub(crate) fn has_node_local_dns(apps: &[App<'_>], profiles: &ProductProfiles) -> bool {
     let is_cache =
         |app| profiles.find_network_setting(app, |rule| rule.role.filter(|it| *it == NetworkRole::DnsCache)).is_some();
     apps.iter().any(|app| app.workload_kind == WorkloadKind::DaemonSet && is_cache(app))

@@ -7,8 +7,8 @@ use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::objects::selector::Selector;
 use crate::import::output::tables::{ScenarioTable, toml_string};
-use crate::import::profiles::network::{L2Announcer, LeaseSettings, LeaseTiming, NetworkRole};
-use crate::import::profiles::{Profile, Profiles};
+use crate::import::profiles::network::{L2Announcer, LeaderElectionLeaseSettings, LeaseTiming, NetworkRole};
+use crate::import::profiles::{ProductProfile, ProductProfiles};
 use crate::import::syntax::tree::{Location, YamlRef};
 
 /// Labels that Cilium's service selectors can use for a Service's namespace and name.
@@ -28,10 +28,14 @@ struct ActiveL2Announcer<'p, 'a> {
 pub(crate) struct L2Announcers<'p, 'a>(Vec<ActiveL2Announcer<'p, 'a>>);
 
 impl<'p, 'a> L2Announcers<'p, 'a> {
-    pub(crate) fn new(apps: &[App<'a>], lookup: &ObjectIndex<'a>, profiles: &'p Profiles) -> L2Announcers<'p, 'a> {
-        let activate = |(profile, announcer): (&Profile, &'p L2Announcer)| {
+    pub(crate) fn new(
+        apps: &[App<'a>],
+        lookup: &ObjectIndex<'a>,
+        profiles: &'p ProductProfiles,
+    ) -> L2Announcers<'p, 'a> {
+        let activate = |(profile, announcer): (&ProductProfile, &'p L2Announcer)| {
             let speaker = profile
-                .find_workload_with_role(apps, NetworkRole::L2Speaker)
+                .find_workload_with_network_role(apps, NetworkRole::L2Speaker)
                 .filter(|it| it.workload_kind == WorkloadKind::DaemonSet);
             let is_enabled =
                 |it: &Object<'_>| announcer.enabled_field_path.as_ref().is_none_or(|path| it.yaml.is_true_at(path));
@@ -52,7 +56,7 @@ impl<'p, 'a> L2Announcers<'p, 'a> {
     /// Returns the scenario's layer 2 announcement settings for a LoadBalancer Service, if its address is announced.
     pub(crate) fn l2_settings_for_service(&self, service: &Object<'_>) -> Option<ScenarioTable> {
         self.0.iter().find_map(|ActiveL2Announcer { announcer, policies, shared_settings: table }| {
-            let policy = policies.iter().find(|policy| policy_announces_service(announcer, policy, service))?;
+            let policy = policies.iter().find(|policy| l2_policy_selects_service(announcer, policy, service))?;
             let mut table = table.clone();
             if let Some(at) = announcer.node_selector_path.as_ref().and_then(|path| policy.yaml.get(path)) {
                 let reason = "any node that runs workloads and a speaker is simulated as able to announce the address";
@@ -78,7 +82,7 @@ fn config_map_enabling_l2<'a>(
     })
 }
 
-fn policy_announces_service(announcer: &L2Announcer, policy: &Object<'_>, service: &Object<'_>) -> bool {
+fn l2_policy_selects_service(announcer: &L2Announcer, policy: &Object<'_>, service: &Object<'_>) -> bool {
     let field = |path: &Option<String>| policy.yaml.get(path.as_ref()?);
     let class = service.yaml.text_at("spec.loadBalancerClass");
     let pool = announcer.pool_annotations.iter().find_map(|name| service.annotation(name));
@@ -111,7 +115,11 @@ fn image_version(container: YamlRef<'_>) -> Option<(Version, Location)> {
 
 /// Sets the layer 2 failover time if the leader election lease is configured: the lease duration, plus or minus the
 /// renew deadline.
-fn add_l2_failover_time_setting(table: &mut ScenarioTable, lease: &LeaseSettings, lookup: &ObjectIndex<'_>) {
+fn add_l2_failover_time_setting(
+    table: &mut ScenarioTable,
+    lease: &LeaderElectionLeaseSettings,
+    lookup: &ObjectIndex<'_>,
+) {
     let config = lookup.get_cluster_scoped("ConfigMap", &lease.config_map).and_then(|config| config.yaml.field("data"));
     let given = |timing: &LeaseTiming| config?.field(&timing.key);
     let value = |timing: &LeaseTiming| given(timing).and_then(|at| span(at.text()?).ok()).unwrap_or(timing.default);

@@ -18,7 +18,7 @@ use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::output::tables::{ScenarioTable, Sourced, toml_string};
-use crate::import::profiles::Profiles;
+use crate::import::profiles::ProductProfiles;
 
 /// The assumed requests per second of a group of simulated clients. The rate does not change the length of the periods
 /// in which requests are dropped.
@@ -27,7 +27,7 @@ pub(crate) const ASSUMED_CLIENT_RPS: u32 = 10;
 pub(crate) struct ClientImportContext<'c, 'a> {
     pub(crate) objects: &'c [Object<'a>],
     pub(crate) object_index: &'c ObjectIndex<'a>,
-    pub(crate) profiles: &'c Profiles,
+    pub(crate) profiles: &'c ProductProfiles,
     pub(crate) cloud: Option<Sourced<Cloud>>,
 }
 
@@ -136,7 +136,12 @@ pub(crate) fn import_clients_and_balancers<'a>(
 }
 
 /// Adds simulated clients for cluster DNS. A DNS DaemonSet gets none, because it serves its own node first.
-fn add_dns_clients(apps: &[App<'_>], services: &[Service<'_>], profiles: &Profiles, entries: &mut [TrafficSources]) {
+fn add_dns_clients(
+    apps: &[App<'_>],
+    services: &[Service<'_>],
+    profiles: &ProductProfiles,
+    entries: &mut [TrafficSources],
+) {
     let is_measured =
         |index: &&usize| apps[**index].workload_kind != WorkloadKind::DaemonSet && live::has_ready_pod(&apps[**index]);
     for service in services.iter().filter(|service| addons::is_cluster_dns(service)) {
@@ -196,7 +201,7 @@ fn rps_per_workload(service: &Service<'_>) -> u32 {
 
 fn write_client_traffic(app: &mut App<'_>, mut traffic_sources: TrafficSources, lookup: &ObjectIndex<'_>) {
     if let Some(router) = traffic_sources.proxy_workload {
-        router.write_router_preset(app);
+        router.write_ingress_proxy_preset(app);
         let reason = "external clients reach the ingress controller through a load balancer";
         traffic_sources.balancers.push(LoadBalancer::assumed_of_unknown_type(reason, app.object.yaml.location()));
         traffic_sources.external_rps = None;

@@ -11,13 +11,13 @@ use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::profiles::network::{DataPlane, GatewayController, NetworkRole};
-use crate::import::profiles::{Profile, Profiles};
+use crate::import::profiles::{ProductProfile, ProductProfiles};
 use crate::import::syntax::parse;
 use crate::import::syntax::tree::{Document, YamlNode, YamlRef, YamlValue};
 
 const GATEWAY_API_GROUP: &str = "gateway.networking.k8s.io";
 /// The kinds that a Gateway controller creates only if the Gateway's parameters configure them.
-const OPTIONAL_DATA_PLANE_KINDS: [&str; 2] = ["PodDisruptionBudget", "HorizontalPodAutoscaler"];
+const KINDS_GENERATED_ONLY_IF_CONFIGURED: [&str; 2] = ["PodDisruptionBudget", "HorizontalPodAutoscaler"];
 
 /// A Gateway API Gateway, with its class and controller as far as they are known.
 #[derive(Clone, Copy, Debug)]
@@ -25,7 +25,7 @@ pub(crate) struct Gateway<'p, 'a> {
     pub(crate) object: Object<'a>,
     pub(crate) class_name: &'a str,
     class: Option<Object<'a>>,
-    pub(crate) controller: Option<(&'p Profile, &'p GatewayController)>,
+    pub(crate) controller: Option<(&'p ProductProfile, &'p GatewayController)>,
 }
 
 impl<'p, 'a> Gateway<'p, 'a> {
@@ -34,7 +34,7 @@ impl<'p, 'a> Gateway<'p, 'a> {
         parent: YamlRef<'a>,
         namespace: &str,
         lookup: &ObjectIndex<'a>,
-        profiles: &'p Profiles,
+        profiles: &'p ProductProfiles,
     ) -> Option<Gateway<'p, 'a>> {
         let (namespace, name) = (parent.text_at("namespace").unwrap_or(namespace), parent.text_at("name")?);
         let is_gateway = matches!(parent.text_at("kind"), None | Some("Gateway"));
@@ -127,7 +127,8 @@ impl<'p, 'a> Gateway<'p, 'a> {
             }
         }
         nodes.retain(|node| {
-            !OPTIONAL_DATA_PLANE_KINDS.contains(&manifest_kind(node)) || configured.contains(manifest_kind(node))
+            !KINDS_GENERATED_ONLY_IF_CONFIGURED.contains(&manifest_kind(node))
+                || configured.contains(manifest_kind(node))
         });
         let owner = parameters.last().unwrap_or(&self.object);
         for node in &mut nodes {
@@ -141,7 +142,7 @@ impl<'p, 'a> Gateway<'p, 'a> {
 }
 
 /// Generates the data plane of each Gateway that has routes, unless that data plane is in the input.
-pub(crate) fn generate_data_planes(objects: &[Object<'_>], profiles: &Profiles) -> Vec<Document> {
+pub(crate) fn generate_gateway_proxy_objects(objects: &[Object<'_>], profiles: &ProductProfiles) -> Vec<Document> {
     let is_route = |object: &&Object<'_>| object.kind == Kind::Route && object.api_group() == GATEWAY_API_GROUP;
     if !objects.iter().any(|object| is_route(&object)) {
         return Vec::new();
@@ -162,8 +163,9 @@ pub(crate) fn generate_data_planes(objects: &[Object<'_>], profiles: &Profiles) 
         if !gets_new_proxies || routers.find_gateway_proxy(&gateway).is_some() {
             continue;
         }
-        let own =
-            profile.find_workload_with_role(&apps, NetworkRole::GatewayController).map(|app| app.object.namespace);
+        let own = profile
+            .find_workload_with_network_role(&apps, NetworkRole::GatewayController)
+            .map(|app| app.object.namespace);
         let nodes = gateway
             .generate_data_plane_manifests(own.unwrap_or(&controller.default_namespace), &lookup)
             .unwrap_or_default();

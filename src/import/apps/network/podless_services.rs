@@ -6,7 +6,7 @@ use super::services::{PortPurpose, Service};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
 use crate::import::objects::{Labels, Object, labels_at};
-use crate::import::output::gaps::{Gap, UnsimulatedKind};
+use crate::import::output::gaps::{Gap, UnsimulatedSubject};
 use crate::import::output::tables::ScenarioTable;
 
 const MISSING_PODS_FIX_HINT: &str = "add the missing manifests or, if the pods get their labels at run time, read the \
@@ -78,7 +78,7 @@ impl<'a> PodlessServiceReporter<'a> {
                 "{} reaches no pod through Service {name}, which {problem}; its requests are not simulated",
                 route.display_name()
             );
-            let subject = UnsimulatedKind::PodlessService { namespace, service: name };
+            let subject = UnsimulatedSubject::PodlessService { namespace, service: name };
             cluster.unsimulated_inputs.push(Gap::for_object(subject, route, message, MISSING_PODS_FIX_HINT));
         }
     }
@@ -100,7 +100,7 @@ impl<'a> PodlessServiceReporter<'a> {
             } else {
                 let message =
                     format!("{} selects no pod in the input, so its requests are not simulated", object.display_name());
-                let topic = UnsimulatedKind::PodlessService { namespace: object.namespace, service: object.name };
+                let topic = UnsimulatedSubject::PodlessService { namespace: object.namespace, service: object.name };
                 cluster.unsimulated_inputs.push(Gap::for_object(topic, object, message, MISSING_PODS_FIX_HINT));
             }
         }

@@ -6,8 +6,8 @@ use crate::import::apps::scheduling::live;
 use crate::import::apps::{App, ISTIO_PROXY_CONTAINER, is_mesh_proxy};
 use crate::import::objects::Object;
 use crate::import::objects::selector::Selector;
-use crate::import::profiles::Profiles;
-use crate::import::profiles::network::{DataPlane, RouterPreset};
+use crate::import::profiles::ProductProfiles;
+use crate::import::profiles::network::{DataPlane, ProxyPreset};
 use crate::import::syntax::tree::YamlRef;
 
 /// An ingress controller or gateway proxy that is recognized by its name or image.
@@ -42,9 +42,9 @@ static PROXY_PRODUCTS: [KnownProxyProduct; 7] = [
 const NON_PROXY_NAME_KEYWORDS: [&str; 8] =
     ["admission", "default", "operator", "cert", "patch", "forward-auth", "migrations", "postgres"];
 /// Describes a Gateway API proxy that a profile file declares to behave like nginx (`router = "nginx"`).
-static PROFILE_DEFINED_NGINX_PROXY: KnownProxyProduct =
+static NGINX_LIKE_GATEWAY_PROXY: KnownProxyProduct =
     KnownProxyProduct { name_keywords: &[], class_keyword: "nginx", preset: "nginx" };
-static PROFILE_DEFINED_ENVOY_PROXY: KnownProxyProduct = ENVOY_PROXY_PRODUCT;
+static ENVOY_LIKE_GATEWAY_PROXY: KnownProxyProduct = ENVOY_PROXY_PRODUCT;
 /// Pod labels that name the Gateway which a proxy was created for.
 const GATEWAY_NAME_POD_LABELS: [&str; 2] =
     ["gateway.networking.k8s.io/gateway-name", "gateway.envoyproxy.io/owning-gateway-name"];
@@ -65,7 +65,7 @@ impl ProxyWorkload {
     }
 
     /// Sets `router` in the workload's table to the preset for this proxy.
-    pub(crate) fn write_router_preset(self, app: &mut App<'_>) {
+    pub(crate) fn write_ingress_proxy_preset(self, app: &mut App<'_>) {
         let reason = match self.product.preset == "envoy" || self.product.class_keyword == "nginx" {
             true => "ingress controller detected from the workload's name or image",
             false => "closest available preset for this ingress controller",
@@ -82,13 +82,13 @@ pub(crate) struct ProxyWorkloads<'r, 'a> {
 }
 
 impl<'r, 'a> ProxyWorkloads<'r, 'a> {
-    pub(crate) fn new(apps: &'r [App<'a>], profiles: &Profiles) -> ProxyWorkloads<'r, 'a> {
+    pub(crate) fn new(apps: &'r [App<'a>], profiles: &ProductProfiles) -> ProxyWorkloads<'r, 'a> {
         let mut routers = ProxyWorkloads { apps, recognized: Vec::new(), profile_defined: Vec::new() };
         for (index, app) in apps.iter().enumerate().filter(|(_, app)| live::has_ready_pod(app)) {
             let router = |product| ProxyWorkload { app_index: index, product };
             match profiles.find_network_setting(app, |rule| rule.router) {
-                Some((_, RouterPreset::Nginx)) => routers.profile_defined.push(router(&PROFILE_DEFINED_NGINX_PROXY)),
-                Some((_, RouterPreset::Envoy)) => routers.profile_defined.push(router(&PROFILE_DEFINED_ENVOY_PROXY)),
+                Some((_, ProxyPreset::Nginx)) => routers.profile_defined.push(router(&NGINX_LIKE_GATEWAY_PROXY)),
+                Some((_, ProxyPreset::Envoy)) => routers.profile_defined.push(router(&ENVOY_LIKE_GATEWAY_PROXY)),
                 None => routers.recognized.extend(detect_proxy_product(app).map(router)),
             }
         }

@@ -11,9 +11,9 @@ use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
-use crate::import::output::gaps::{Gap, UnsimulatedKind};
+use crate::import::output::gaps::{Gap, UnsimulatedSubject};
 use crate::import::output::tables::ScenarioTable;
-use crate::import::profiles::Profiles;
+use crate::import::profiles::ProductProfiles;
 use crate::import::profiles::network::DataPlane;
 use crate::import::syntax::tree::YamlRef;
 
@@ -46,7 +46,7 @@ pub(crate) struct ExternalRoute<'s, 'a> {
 pub(crate) struct RouteResolver<'r, 'a> {
     pub(crate) object_index: &'r ObjectIndex<'a>,
     pub(crate) proxies: ProxyWorkloads<'r, 'a>,
-    pub(crate) profiles: &'r Profiles,
+    pub(crate) profiles: &'r ProductProfiles,
     pub(crate) cloud: Option<Cloud>,
 }
 
@@ -177,7 +177,7 @@ fn missing_gateway_proxy_report(gateway: &Object<'_>) -> Gap {
         gateway.display_name()
     );
     let fix = "read the cluster with --context NAME, which includes the proxies that the gateway controller creates";
-    Gap::for_object(UnsimulatedKind::GatewayProxies, gateway, message, fix)
+    Gap::for_object(UnsimulatedSubject::GatewayProxies, gateway, message, fix)
 }
 
 /// Collects the namespace and name of each Service that a route refers to: `backend.service.name`,

@@ -83,7 +83,7 @@ impl<'a> AffinityResolver<'_, 'a> {
         }
         anti.retain(|term| !term.matched_workloads.is_empty());
         let counts_domains = spreads.iter().filter(|term| term.yaml.u64_at("minDomains") > Some(1));
-        let gap = anti.iter().chain(counts_domains).find_map(|term| self.unknown_topology_domains_report(app, term));
+        let gap = anti.iter().chain(counts_domains).find_map(|term| self.report_unknown_topology_domains(app, term));
         table.unsimulated_inputs.extend(gap);
         let is_own = |term: &TopologyTerm<'_>| {
             term.matched_workloads == [workload_index] && term.replaced_topology_key.is_none()
@@ -113,7 +113,7 @@ impl<'a> AffinityResolver<'_, 'a> {
 
     /// Returns a gap (unsimulated input) if the input has no Node labels and the real cluster may have fewer topology
     /// domains for this term than the assumed nodes provide.
-    fn unknown_topology_domains_report(&self, app: &App<'a>, term: &TopologyTerm<'a>) -> Option<Gap> {
+    fn report_unknown_topology_domains(&self, app: &App<'a>, term: &TopologyTerm<'a>) -> Option<Gap> {
         let is_alone =
             app.replicas.value < 2 && term.matched_workloads.iter().all(|index| self.apps[*index].name == app.name);
         if self.inventory.has_real_labels

@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use super::{NodePoolReader, NodePoolSize, Resource};
+use super::{NodePoolReader, NodePoolSize, TerraformClusterOrPool};
 use crate::import::cluster::subnets::{AZURE_CNI_MAX_PODS, AddressRange, AddressesPerNode, NodeGroupSubnet};
 use crate::import::cluster::{Cluster, NodePool, Taint};
 use crate::import::output::tables::{Origin, Sourced, TomlLine, toml_int_or_percent, toml_string};
@@ -17,7 +17,7 @@ const AKS_DRAIN_TIMEOUT_MINUTES_RANGE: RangeInclusive<i64> = 5..=1440;
 /// The node soak durations that AKS accepts, in minutes.
 const NODE_SOAK_MINUTES_RANGE: RangeInclusive<i64> = 0..=30;
 
-pub(super) fn read_terraform_aks_cluster(cluster: &mut Cluster, resource: Resource<'_>) {
+pub(super) fn read_terraform_aks_cluster(cluster: &mut Cluster, resource: TerraformClusterOrPool<'_>) {
     let strategy = cluster.strategy.get_or_insert(resource.upgrade_tool(AKS_UPGRADE_STRATEGY_NAME));
     if resource.is_true_at("upgrade_override.force_upgrade_enabled") {
         let origin = Origin::Taken(resource.0.yaml.location());
@@ -29,7 +29,7 @@ pub(super) fn read_terraform_aks_cluster(cluster: &mut Cluster, resource: Resour
     }
 }
 
-pub(super) fn read_aks_node_pool(reader: &mut NodePoolReader<'_>, resource: Resource<'_>) -> NodePool {
+pub(super) fn read_aks_node_pool(reader: &mut NodePoolReader<'_>, resource: TerraformClusterOrPool<'_>) -> NodePool {
     let group = resource.name_or_terraform_name("name");
     let mut pool = reader.new_pool(resource, group, AKS_UPGRADE_STRATEGY_NAME);
     let (min, max) = (resource.u32_at("min_count"), resource.u32_at("max_count"));
@@ -49,7 +49,7 @@ pub(super) fn read_aks_node_pool(reader: &mut NodePoolReader<'_>, resource: Reso
     pool
 }
 
-fn read_aks_upgrade_settings(pool: &mut NodePool, resource: Resource<'_>) {
+fn read_aks_upgrade_settings(pool: &mut NodePool, resource: TerraformClusterOrPool<'_>) {
     let setting = |key: &str| resource.attribute(&format!("upgrade_settings.{key}"));
     // Terraform state stores 0 for a number that is not set.
     let unless_zero = |key: &str| setting(key).filter(|at| !matches!(at.text(), Some("0" | "0%")));
@@ -72,7 +72,7 @@ fn read_aks_upgrade_settings(pool: &mut NodePool, resource: Resource<'_>) {
 }
 
 /// Records which address ranges the pool's nodes use. Source: AKS documentation, "IP address planning".
-fn read_aks_subnets(reader: &mut NodePoolReader<'_>, pool: &mut NodePool, resource: Resource<'_>) {
+fn read_aks_subnets(reader: &mut NodePoolReader<'_>, pool: &mut NodePool, resource: TerraformClusterOrPool<'_>) {
     let network = |key: &str| reader.cluster_resource?.attribute(&format!("network_profile.{key}"));
     let is_flat = network("network_plugin").and_then(YamlRef::text) == Some("azure")
         && network("network_plugin_mode")

@@ -1,11 +1,11 @@
 //! Reads `aws_eks_cluster` and `aws_eks_node_group`.
 
-use super::{NodePoolReader, NodePoolSize, Resource};
+use super::{NodePoolReader, NodePoolSize, TerraformClusterOrPool};
 use crate::import::cluster::upgrade_tools::{EKS_AUTO_STRATEGY_NAME, toml_percentage};
 use crate::import::cluster::{Cluster, NodePool};
 use crate::import::output::tables::toml_int_or_percent;
 
-pub(super) fn read_terraform_eks_cluster(cluster: &mut Cluster, resource: Resource<'_>) {
+pub(super) fn read_terraform_eks_cluster(cluster: &mut Cluster, resource: TerraformClusterOrPool<'_>) {
     let is_auto = resource.is_true_at("compute_config.enabled");
     if is_auto && !cluster.pools.is_empty() {
         let reason = "nodes that EKS Auto Mode provisions are not included in the scenario";
@@ -14,7 +14,7 @@ pub(super) fn read_terraform_eks_cluster(cluster: &mut Cluster, resource: Resour
     cluster.strategy.get_or_insert(resource.upgrade_tool(if is_auto { EKS_AUTO_STRATEGY_NAME } else { "eks-managed" }));
 }
 
-pub(super) fn read_eks_node_group(reader: &mut NodePoolReader<'_>, resource: Resource<'_>) -> NodePool {
+pub(super) fn read_eks_node_group(reader: &mut NodePoolReader<'_>, resource: TerraformClusterOrPool<'_>) -> NodePool {
     let group = resource.name_or_terraform_name("node_group_name");
     let is_minimal = resource.text_at("update_config.update_strategy") == Some("MINIMAL");
     let mut pool = reader.new_pool(resource, group, if is_minimal { "eks-managed-minimal" } else { "eks-managed" });

@@ -1,6 +1,6 @@
 //! Reads `google_container_cluster` and `google_container_node_pool`.
 
-use super::{NodePoolReader, NodePoolSize, Resource};
+use super::{NodePoolReader, NodePoolSize, TerraformClusterOrPool};
 use crate::base::DynSort;
 use crate::import::cluster::subnets::{AddressRange, AddressesPerNode, NodeGroupSubnet};
 use crate::import::cluster::upgrade_tools::toml_duration;
@@ -14,12 +14,12 @@ const REGIONAL_CLUSTER_ZONE_COUNT: u32 = 3;
 const GKE_DEFAULT_MAX_PODS: u32 = 110;
 const BLUE_GREEN_SETTINGS_PATH: &str = "upgrade_settings.blue_green_settings";
 
-pub(super) fn read_terraform_gke_cluster(cluster: &mut Cluster, resource: Resource<'_>) {
+pub(super) fn read_terraform_gke_cluster(cluster: &mut Cluster, resource: TerraformClusterOrPool<'_>) {
     let name = if resource.is_true_at("enable_autopilot") { "gke-autopilot" } else { "gke-surge" };
     cluster.strategy.get_or_insert(resource.upgrade_tool(name));
 }
 
-pub(super) fn read_gke_node_pool(reader: &mut NodePoolReader<'_>, resource: Resource<'_>) -> NodePool {
+pub(super) fn read_gke_node_pool(reader: &mut NodePoolReader<'_>, resource: TerraformClusterOrPool<'_>) -> NodePool {
     let (group, cluster) = (resource.name_or_terraform_name("name"), reader.cluster_resource);
     let is_blue_green = resource.text_at("upgrade_settings.strategy") == Some("BLUE_GREEN");
     let mut pool = reader.new_pool(resource, group, if is_blue_green { "gke-blue-green" } else { "gke-surge" });
@@ -60,7 +60,7 @@ pub(super) fn read_gke_node_pool(reader: &mut NodePoolReader<'_>, resource: Reso
     pool
 }
 
-fn upgrade_settings_attribute<'a>(pool: Resource<'a>, key: &str) -> Option<YamlRef<'a>> {
+fn upgrade_settings_attribute<'a>(pool: TerraformClusterOrPool<'a>, key: &str) -> Option<YamlRef<'a>> {
     pool.attribute(&format!("upgrade_settings.{key}"))
 }
 
@@ -69,7 +69,7 @@ fn is_positive_number(value: YamlRef<'_>) -> bool {
 }
 
 /// The number of zones of a node pool. GKE's node counts apply to each of them.
-fn node_pool_zone_count(pool: Resource<'_>, cluster: Option<Resource<'_>>) -> Sourced<u32> {
+fn node_pool_zone_count(pool: TerraformClusterOrPool<'_>, cluster: Option<TerraformClusterOrPool<'_>>) -> Sourced<u32> {
     if let Some(count) = pool.zone_count("node_locations") {
         return pool.with_source_location(count);
     }
@@ -89,7 +89,7 @@ fn node_pool_zone_count(pool: Resource<'_>, cluster: Option<Resource<'_>>) -> So
     }
 }
 
-fn read_blue_green_settings(pool: &mut NodePool, resource: Resource<'_>) {
+fn read_blue_green_settings(pool: &mut NodePool, resource: TerraformClusterOrPool<'_>) {
     let setting = |key: &str| resource.attribute(&format!("{BLUE_GREEN_SETTINGS_PATH}.{key}"));
     pool.add_upgrade_tool_setting("node_pool_soak_duration", setting("node_pool_soak_duration"), toml_duration);
     if setting("autoscaled_rollout_policy").is_some() {
@@ -114,7 +114,11 @@ fn read_blue_green_settings(pool: &mut NodePool, resource: Resource<'_>) {
 
 /// Reads a GKE node pool's pod IP range. Each node takes at least twice as many addresses as it can run pods. Source:
 /// GKE documentation, "Configure maximum Pods per node".
-fn read_pod_ip_range(pool: Resource<'_>, cluster: Option<Resource<'_>>, max_pods: u32) -> Option<NodeGroupSubnet> {
+fn read_pod_ip_range(
+    pool: TerraformClusterOrPool<'_>,
+    cluster: Option<TerraformClusterOrPool<'_>>,
+    max_pods: u32,
+) -> Option<NodeGroupSubnet> {
     let policy = |key: &str| cluster?.attribute(&format!("ip_allocation_policy.{key}"));
     let is_set = |at: Option<YamlRef<'_>>| at.and_then(YamlRef::as_bool) == Some(true);
     // With automatic IP address management, GKE adds ranges as they are needed.

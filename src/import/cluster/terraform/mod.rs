@@ -17,7 +17,7 @@ use crate::import::objects::kinds::{
 use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::output::tables::{Sourced, UnsupportedField};
 use crate::import::syntax::tree::YamlRef;
-use crate::import::syntax::versions::parse_version_and_has_patch;
+use crate::import::syntax::versions::parse_version_with_optional_patch;
 
 /// The most zones that a `[[node_pool]]` accepts.
 const MAX_ZONES_PER_POOL: u32 = 100;
@@ -26,9 +26,9 @@ const MAX_PODS_PER_NODE_LIMIT: u32 = 10_000;
 
 /// A cluster or node pool of a Terraform state or plan. Its attributes are named by dotted paths.
 #[derive(Clone, Copy)]
-struct Resource<'a>(Object<'a>);
+struct TerraformClusterOrPool<'a>(Object<'a>);
 
-impl<'a> Resource<'a> {
+impl<'a> TerraformClusterOrPool<'a> {
     fn attribute(self, path: &str) -> Option<YamlRef<'a>> {
         self.0.yaml.field("values")?.field(path)
     }
@@ -127,13 +127,13 @@ struct NodePoolSize {
 /// The working state for reading one cloud provider's node pools from Terraform resources.
 struct NodePoolReader<'a> {
     /// The cluster's Terraform resource. `None` if the Terraform state has only node pools.
-    cluster_resource: Option<Resource<'a>>,
+    cluster_resource: Option<TerraformClusterOrPool<'a>>,
     cluster: Cluster,
     names: UniqueNameAllocator,
 }
 
 impl NodePoolReader<'_> {
-    fn new_pool(&mut self, resource: Resource<'_>, group: &str, upgrade_tool: &'static str) -> NodePool {
+    fn new_pool(&mut self, resource: TerraformClusterOrPool<'_>, group: &str, upgrade_tool: &'static str) -> NodePool {
         NodePool::from_definition(
             group,
             resource.0.yaml.location(),
@@ -144,12 +144,13 @@ impl NodePoolReader<'_> {
 }
 
 pub(super) fn read_terraform_cluster(objects: &[Object<'_>]) -> Cluster {
-    let definition = objects.iter().find(|object| object.kind == Kind::TerraformCluster).copied().map(Resource);
+    let definition =
+        objects.iter().find(|object| object.kind == Kind::TerraformCluster).copied().map(TerraformClusterOrPool);
     let is_ours = |pool: &&Object<'_>| {
         let cluster = definition.map(|it| it.0.name);
         pool.kind == Kind::TerraformPool && pool.yaml.text_at("cluster").is_none_or(|own| Some(own) == cluster)
     };
-    let pools = objects.iter().filter(is_ours).copied().map(Resource).collect_vec();
+    let pools = objects.iter().filter(is_ours).copied().map(TerraformClusterOrPool).collect_vec();
     let names = UniqueNameAllocator::with_reserved(super::nodes::RESERVED_NODE_POOL_NAMES);
     let mut reader = NodePoolReader { cluster_resource: definition, cluster: Cluster::default(), names };
     for resource in pools.iter().copied() {
@@ -178,8 +179,8 @@ pub(super) fn read_terraform_cluster(objects: &[Object<'_>]) -> Cluster {
         }
     }
     let versions = |key: &'static str| {
-        let version = move |it: &Resource<'_>| {
-            parse_version_and_has_patch(it.0.yaml.text_at(key)?)
+        let version = move |it: &TerraformClusterOrPool<'_>| {
+            parse_version_with_optional_patch(it.0.yaml.text_at(key)?)
                 .map(|(version, has_patch)| (it.with_source_location(version), has_patch))
         };
         definition.iter().chain(&pools).filter_map(version)

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 
-use super::kubectl::{ResourceListFailure, UnlistedResource};
+use super::kubectl::{FailedResourceList, ResourceListFailure};
 use super::resources::ApiResource;
 use super::schema;
 use crate::base::Collect;
@@ -18,7 +18,7 @@ use crate::import::objects::kinds::Kind;
 /// The number of hash digits in the ClusterRole's name. An estimate: enough for the few roles of one cluster.
 const CLUSTER_ROLE_NAME_HASH_DIGITS: usize = 6;
 
-pub(super) struct UnlistedResourcesReport {
+pub(super) struct ListFailureReport {
     pub(super) warnings: Vec<Message>,
     /// A ClusterRole and its binding that allow listing the kinds that RBAC denied, as YAML for `kubectl apply`.
     pub(super) cluster_role: Option<String>,
@@ -26,30 +26,30 @@ pub(super) struct UnlistedResourcesReport {
 
 /// Builds the warnings and the ClusterRole for the resources that were not listed. `workload_owners` holds kinds as
 /// `Kind.group`. `fetch_openapi` is called at most once, and only if a schema is needed.
-pub(super) fn report_unlisted_resources(
-    unlisted: &[UnlistedResource<'_>],
+pub(super) fn report_list_failures(
+    unlisted: &[FailedResourceList<'_>],
     workload_owners: &BTreeSet<String>,
     fetch_openapi: impl FnOnce() -> Vec<u8>,
-) -> UnlistedResourcesReport {
-    let without_pods = LazyCell::new(|| schema::kinds_without_pods(&fetch_openapi()));
+) -> ListFailureReport {
+    let without_pods = LazyCell::new(|| schema::crd_kinds_that_declare_no_pods(&fetch_openapi()));
     let could_change_verdict = |resource: &ApiResource| {
         let (kind, name) = (resource.classify_kind(), resource.qualified_kind());
         let is_read = resource.is_built_in() || !matches!(kind, Kind::Irrelevant | Kind::Other);
         is_read || workload_owners.contains(&name) || (kind == Kind::Other && !without_pods.contains(&name))
     };
-    let (needed, harmless): (Vec<&UnlistedResource<'_>>, Vec<&UnlistedResource<'_>>) =
+    let (needed, harmless): (Vec<&FailedResourceList<'_>>, Vec<&FailedResourceList<'_>>) =
         unlisted.iter().partition(|unlisted| could_change_verdict(unlisted.resource));
     let role = ClusterRole::granting_list_access(&needed);
-    let mut warnings = needed.iter().map(|unlisted| unlisted_resource_warning(unlisted, &role)).collect_vec();
+    let mut warnings = needed.iter().map(|unlisted| list_failure_warning(unlisted, &role)).collect_vec();
     warnings.extend(harmless.iter().map(|unlisted| {
         let text = "the cluster did not list this custom kind; it declares no pods and owns no workload, so the \
                     verdict does not depend on it";
         Message::warning(code::NOT_LISTED, unlisted.resource.qualified_kind(), text)
     }));
-    UnlistedResourcesReport { warnings, cluster_role: (!role.rules.is_empty()).then(|| role.to_yaml()) }
+    ListFailureReport { warnings, cluster_role: (!role.rules.is_empty()).then(|| role.to_yaml()) }
 }
 
-fn unlisted_resource_warning(unlisted: &UnlistedResource<'_>, role: &ClusterRole<'_>) -> Message {
+fn list_failure_warning(unlisted: &FailedResourceList<'_>, role: &ClusterRole<'_>) -> Message {
     let (kind, name) = (unlisted.resource.qualified_kind(), unlisted.resource.qualified_name());
     let (problem, help) = match unlisted.cause {
         ResourceListFailure::Forbidden { .. } => (
@@ -82,9 +82,9 @@ struct ClusterRole<'a> {
 }
 
 impl<'a> ClusterRole<'a> {
-    fn granting_list_access(unlisted: &[&'a UnlistedResource<'a>]) -> ClusterRole<'a> {
+    fn granting_list_access(unlisted: &[&'a FailedResourceList<'a>]) -> ClusterRole<'a> {
         let (mut rules, mut user) = (BTreeMap::<&str, BTreeSet<&str>>::new(), None);
-        for UnlistedResource { resource, cause } in unlisted {
+        for FailedResourceList { resource, cause } in unlisted {
             if let ResourceListFailure::Forbidden { user: named } = cause {
                 rules.entry(&resource.group).or_default().insert(&resource.name);
                 user = user.or(named.as_deref());

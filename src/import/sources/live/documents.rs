@@ -18,13 +18,16 @@ const CAPI_CLUSTER_NAME_KEY: &str = "cluster.x-k8s.io/cluster-name";
 const CAPI_CLUSTER_NAMESPACE_ANNOTATION: &str = "cluster.x-k8s.io/cluster-namespace";
 
 #[derive(Debug)]
-pub(super) struct NotAKubernetesList;
+pub(super) struct InvalidKubectlListOutput;
 
 /// Parses each of kubectl's outputs as a JSON `List`, and adds its items to `files`.
-pub(super) fn add_list_items(files: &mut InputFiles, kubectl_outputs: Vec<Vec<u8>>) -> Result<(), NotAKubernetesList> {
+pub(super) fn add_list_items(
+    files: &mut InputFiles,
+    kubectl_outputs: Vec<Vec<u8>>,
+) -> Result<(), InvalidKubectlListOutput> {
     let mut objects = Vec::new();
     for list in kubectl_outputs {
-        objects.extend(parse_list_items(list).ok_or(NotAKubernetesList)?);
+        objects.extend(parse_list_items(list).ok_or(InvalidKubectlListOutput)?);
     }
     let own_cluster = objects.iter().find_map(|node| CapiClusterId::from_node_annotations(node.root()));
     objects.retain(|node| !describes_another_cluster(node.root(), own_cluster.as_ref()));

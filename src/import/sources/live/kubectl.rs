@@ -11,7 +11,7 @@ use super::resources::{self, ApiResource, DiscoveredResources};
 use crate::base::{Collect, Version};
 use crate::import::message::{Message, code};
 use crate::import::sources::subprocess::{self, ProgramOutput};
-use crate::import::syntax::versions::parse_version_and_has_patch;
+use crate::import::syntax::versions::parse_version_with_optional_patch;
 
 /// Limit for each HTTP request; kubectl lists in pages. Estimate: many times what a loaded API server needs for one
 /// page.
@@ -32,7 +32,7 @@ const CONNECTION_ERROR_PREFIXES: [&str; 3] =
 const INCOMPLETE_API_DISCOVERY_MESSAGE: &str = "unable to retrieve the complete list of server APIs:";
 
 #[derive(Debug)]
-pub(super) struct UnlistedResource<'r> {
+pub(super) struct FailedResourceList<'r> {
     pub(super) resource: &'r ApiResource,
     pub(super) cause: ResourceListFailure,
 }
@@ -49,7 +49,7 @@ pub(super) enum ResourceListFailure {
 pub(super) struct KubectlListResults<'r> {
     /// The JSON `List` that each `kubectl get` printed.
     pub(super) lists: Vec<Vec<u8>>,
-    pub(super) unlisted: Vec<UnlistedResource<'r>>,
+    pub(super) unlisted: Vec<FailedResourceList<'r>>,
 }
 
 /// The user's kubectl, bound to a context whose cluster has answered.
@@ -69,7 +69,7 @@ impl<'a> Kubectl<'a> {
             return Err(kubectl.connection_failed_error(&output));
         }
         let printed: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
-        let found = printed["serverVersion"]["gitVersion"].as_str().and_then(parse_version_and_has_patch);
+        let found = printed["serverVersion"]["gitVersion"].as_str().and_then(parse_version_with_optional_patch);
         let (server_version, _) = found.ok_or_else(|| kubectl.unexpected_output_error("version"))?;
         kubectl.harmless_stderr_lines = output.stderr.lines().map(|line| line.trim().to_owned()).collect_set();
         Ok((kubectl, server_version))
@@ -107,7 +107,7 @@ impl<'a> Kubectl<'a> {
         let output = self.run_with_context(&arguments, KUBECTL_CALL_TIMEOUT)?;
         let errors: Vec<&str> =
             if output.succeeded { Vec::new() } else { self.stderr_failure_lines(&output).collect_vec() };
-        let denied: Option<Vec<UnlistedResource<'r>>> =
+        let denied: Option<Vec<FailedResourceList<'r>>> =
             errors.iter().map(|line| parse_forbidden_error(line, resources)).collect();
         if let Some(denied) = denied.filter(|denied| output.succeeded || !denied.is_empty()) {
             if denied.len() < resources.len() {
@@ -120,7 +120,7 @@ impl<'a> Kubectl<'a> {
             !errors.is_empty() && errors.iter().all(|line| line.starts_with(API_SERVER_ERROR_PREFIX));
         match resources {
             &[resource] if only_server_errors && !resource.is_built_in() => {
-                results.unlisted.push(UnlistedResource { resource, cause: ResourceListFailure::ServerError });
+                results.unlisted.push(FailedResourceList { resource, cause: ResourceListFailure::ServerError });
                 Ok(())
             }
             [_, _, ..] if only_server_errors => {
@@ -198,7 +198,7 @@ fn is_klog_line(line: &str) -> bool {
 }
 
 /// Parses the denied resource from an error such as `User "jo" cannot list resource "nodes" in API group ""`.
-fn parse_forbidden_error<'r>(line: &str, resources: &[&'r ApiResource]) -> Option<UnlistedResource<'r>> {
+fn parse_forbidden_error<'r>(line: &str, resources: &[&'r ApiResource]) -> Option<FailedResourceList<'r>> {
     let message = line.strip_prefix(API_SERVER_ERROR_PREFIX)?.strip_prefix(" (Forbidden)")?;
     let quoted_after = |words: &str| {
         let (_, rest) = message.split_once(words)?;
@@ -213,5 +213,5 @@ fn parse_forbidden_error<'r>(line: &str, resources: &[&'r ApiResource]) -> Optio
             resources.iter().copied().find(|resource| resource.name == name && resource.group == group)?
         }
     };
-    Some(UnlistedResource { resource, cause: ResourceListFailure::Forbidden { user: quoted_after("User ") } })
+    Some(FailedResourceList { resource, cause: ResourceListFailure::Forbidden { user: quoted_after("User ") } })
 }

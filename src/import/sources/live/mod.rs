@@ -45,9 +45,9 @@ pub(crate) fn read_live_cluster(
 
     let first = files.documents.len();
     documents::add_list_items(files, listing.lists)
-        .map_err(|documents::NotAKubernetesList| kubectl.unexpected_output_error("get"))?;
+        .map_err(|documents::InvalidKubectlListOutput| kubectl.unexpected_output_error("get"))?;
     let owners = documents::workload_owner_kinds(&files.documents[first..]);
-    let report = denied::report_unlisted_resources(&listing.unlisted, &owners, || kubectl.fetch_openapi());
+    let report = denied::report_list_failures(&listing.unlisted, &owners, || kubectl.fetch_openapi());
     files.messages.extend(report.warnings);
     let unavailable = discovery.unavailable_groups.iter();
     files.messages.extend(unavailable.map(|group| denied::unavailable_api_group_warning(group)));

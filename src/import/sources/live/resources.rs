@@ -52,7 +52,7 @@ const SECRET_KIND_SUFFIXES: [&str; 6] =
     ["Key", "KeyPair", "KubeadmConfig", "KubeadmConfigTemplate", "MachineConfig", "ControllerConfig"];
 
 /// Endings of custom kinds with one object per pod, image, scan or job run.
-const REPORT_CRD_KIND_SUFFIXES: [&str; 8] =
+const HIGH_VOLUME_CRD_KIND_SUFFIXES: [&str; 8] =
     ["Report", "Metrics", "Event", "Run", "Workflow", "CiliumEndpoint", "CiliumEndpointSlice", "CiliumIdentity"];
 
 /// API groups that are never listed, nor are their subgroups: they hold only login state (Dex), metrics, scan results
@@ -115,7 +115,10 @@ impl ApiResource {
         }
         let name = self.qualified_kind().to_lowercase();
         !(SECRET_KIND_KEYWORDS.iter().any(|word| name.contains(word))
-            || SECRET_KIND_SUFFIXES.iter().chain(&REPORT_CRD_KIND_SUFFIXES).any(|ending| self.kind.ends_with(ending))
+            || SECRET_KIND_SUFFIXES
+                .iter()
+                .chain(&HIGH_VOLUME_CRD_KIND_SUFFIXES)
+                .any(|ending| self.kind.ends_with(ending))
             || is_skipped_api_group(&self.group))
     }
 }
@@ -162,14 +165,14 @@ mod tests {
     /// `kubectl api-resources --verbs=list --no-headers` on a Kubernetes 1.34 control plane.
     const BUILT_IN_API_RESOURCES: &str = include_str!("../../../../tests/command/stand_in/api-resources.txt");
 
-    fn discovered_built_ins_plus_rows(rows: &str) -> DiscoveredResources {
+    fn discover_built_ins_and_extra_rows(rows: &str) -> DiscoveredResources {
         DiscoveredResources::parse_api_resources_output(&format!("{BUILT_IN_API_RESOURCES}{rows}"), std::iter::empty())
             .unwrap()
     }
 
     #[test]
     fn every_built_in_kind_that_the_import_reads_is_listed_once() {
-        let all = discovered_built_ins_plus_rows("");
+        let all = discover_built_ins_and_extra_rows("");
         assert!(all.served.len() > 50 && all.served.iter().all(ApiResource::is_built_in));
         let gathered: Vec<&str> = EXPORT_COMMAND.split(' ').nth(2).unwrap().split(',').collect();
         for resource in
@@ -202,7 +205,7 @@ mod tests {
             ("custom.metrics.k8s.io/v1beta2", "MetricValueList", false),
             ("argoproj.io/v1alpha1", "Application", false),
         ] {
-            let all = discovered_built_ins_plus_rows(&format!("things  th,ts  {api_version}  true  {kind}\n"));
+            let all = discover_built_ins_and_extra_rows(&format!("things  th,ts  {api_version}  true  {kind}\n"));
             assert_eq!(all.resources_to_list().any(|resource| resource.name == "things"), is_listed, "{kind}");
         }
     }

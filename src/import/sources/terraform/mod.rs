@@ -73,7 +73,7 @@ impl InputFiles {
             None => show::ParsedTerraformShowOutput::default(),
         };
         let is_read = !shown.documents.is_empty() || !shown.messages.is_empty();
-        let unread = (!is_read).then(|| unread_cluster_file_warning(name, text)).flatten();
+        let unread = (!is_read).then(|| unsupported_terraform_file_warning(name, text)).flatten();
         let describes_a_cluster = is_read || unread.is_some();
         let file = self.file_names.len() as u32 - 1;
         self.documents.extend(shown.documents.into_iter().map(|node| Document { file_index: file, node }));
@@ -96,7 +96,7 @@ impl InputFiles {
 }
 
 /// The warning for a Terraform file that is not read, if it describes a cluster.
-fn unread_cluster_file_warning(name: &str, text: &str) -> Option<Message> {
+fn unsupported_terraform_file_warning(name: &str, text: &str) -> Option<Message> {
     let line = text.lines().position(declares_cluster_or_node_pool)? + 1;
     let text = "this Terraform file describes a cluster, but rollproof has not seen its node pools and upgrade \
                 settings: it reads only the output of `terraform show -json`, for EKS, GKE and AKS";

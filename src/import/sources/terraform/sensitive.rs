@@ -18,16 +18,16 @@ const MIN_SECRET_BYTES_FOR_SUBSTRING_MATCH: usize = 8;
 
 /// A JSON value with the masks that mark its sensitive parts.
 #[derive(Clone, Debug)]
-pub(super) struct MaskedJson<'j> {
+pub(super) struct JsonWithSensitiveMasks<'j> {
     /// The value, including its sensitive parts. Use it only for comparisons, and [`SensitiveStrings::redacted_copy`]
     /// for anything that is written out.
     pub(super) raw: &'j Value,
     masks: Vec<&'j Value>,
 }
 
-impl<'j> MaskedJson<'j> {
-    pub(super) fn new(raw: &'j Value, masks: impl IntoIterator<Item = &'j Value>) -> MaskedJson<'j> {
-        MaskedJson { raw, masks: masks.into_iter().filter(|mask| !mask.is_null()).collect_vec() }
+impl<'j> JsonWithSensitiveMasks<'j> {
+    pub(super) fn new(raw: &'j Value, masks: impl IntoIterator<Item = &'j Value>) -> JsonWithSensitiveMasks<'j> {
+        JsonWithSensitiveMasks { raw, masks: masks.into_iter().filter(|mask| !mask.is_null()).collect_vec() }
     }
 
     fn is_sensitive(&self) -> bool {
@@ -35,28 +35,28 @@ impl<'j> MaskedJson<'j> {
     }
 
     /// The part of a list or map at `index`. All parts of a sensitive value are sensitive.
-    fn child_at(&self, index: impl serde_json::value::Index) -> Option<MaskedJson<'j>> {
+    fn child_at(&self, index: impl serde_json::value::Index) -> Option<JsonWithSensitiveMasks<'j>> {
         let narrow = |mask: &&'j Value| if mask.is_boolean() { Some(*mask) } else { mask.get(&index) };
-        Some(MaskedJson::new(self.raw.get(&index)?, self.masks.iter().filter_map(narrow)))
+        Some(JsonWithSensitiveMasks::new(self.raw.get(&index)?, self.masks.iter().filter_map(narrow)))
     }
 
-    pub(super) fn items(&self) -> impl Iterator<Item = MaskedJson<'j>> + '_ {
+    pub(super) fn items(&self) -> impl Iterator<Item = JsonWithSensitiveMasks<'j>> + '_ {
         (0..self.raw.as_array().map_or(0, Vec::len)).filter_map(|index| self.child_at(index))
     }
 
-    fn entries(&self) -> impl Iterator<Item = (&'j str, MaskedJson<'j>)> + '_ {
+    fn entries(&self) -> impl Iterator<Item = (&'j str, JsonWithSensitiveMasks<'j>)> + '_ {
         let keys = self.raw.as_object().into_iter().flat_map(|map| map.keys());
         keys.filter_map(|key| Some((key.as_str(), self.child_at(key)?)))
     }
 
     /// Looks up a dotted path, in which a nested block stands for the first item of its list. Returns `None` if the
     /// attribute is missing, as it is in a plan if its value is not known yet, and null if it is not set.
-    pub(super) fn get(&self, path: &str) -> Option<MaskedJson<'j>> {
+    pub(super) fn get(&self, path: &str) -> Option<JsonWithSensitiveMasks<'j>> {
         path.split('.').try_fold(self.clone(), |at, key| {
             let block = if at.raw.is_array() { at.child_at(0) } else { Some(at) };
             match block.filter(|block| !block.raw.is_null()) {
                 Some(block) => block.child_at(key),
-                None => Some(MaskedJson::new(&Value::Null, [])),
+                None => Some(JsonWithSensitiveMasks::new(&Value::Null, [])),
             }
         })
     }
@@ -74,7 +74,7 @@ pub(super) struct RedactedCopy {
 }
 
 impl<'j> SensitiveStrings<'j> {
-    pub(super) fn add_sensitive_strings_of(&mut self, value: &MaskedJson<'j>) {
+    pub(super) fn add_sensitive_strings_of(&mut self, value: &JsonWithSensitiveMasks<'j>) {
         if value.masks.is_empty() {
             return;
         }
@@ -93,7 +93,7 @@ impl<'j> SensitiveStrings<'j> {
     }
 
     /// Copies `value` without its sensitive parts. Every part of the copy is located at `line`.
-    pub(super) fn redacted_copy(&self, value: &MaskedJson<'_>, line: u32) -> RedactedCopy {
+    pub(super) fn redacted_copy(&self, value: &JsonWithSensitiveMasks<'_>, line: u32) -> RedactedCopy {
         let mut is_incomplete = false;
         let node = self.copy_non_sensitive_parts(value, line, &mut is_incomplete);
         RedactedCopy { node, is_incomplete }
@@ -101,7 +101,7 @@ impl<'j> SensitiveStrings<'j> {
 
     fn copy_non_sensitive_parts(
         &self,
-        value: &MaskedJson<'_>,
+        value: &JsonWithSensitiveMasks<'_>,
         line: u32,
         is_incomplete: &mut bool,
     ) -> Option<YamlNode> {
@@ -118,7 +118,7 @@ impl<'j> SensitiveStrings<'j> {
             *is_incomplete = true;
             return None;
         }
-        let mut copy = |part: &MaskedJson<'_>| self.copy_non_sensitive_parts(part, line, is_incomplete);
+        let mut copy = |part: &JsonWithSensitiveMasks<'_>| self.copy_non_sensitive_parts(part, line, is_incomplete);
         let value = match value.raw {
             Value::Array(_) => YamlValue::List(value.items().filter_map(|item| copy(&item)).collect_vec()),
             Value::Object(_) => {

@@ -14,7 +14,7 @@ use super::attributes::{
     AZURE_SUBNET_ATTRIBUTES, MANAGED_KUBERNETES_SERVICES, ManagedServiceSchema, REQUESTED_VERSION_ATTRIBUTES,
     RUNNING_VERSION_ATTRIBUTES,
 };
-use super::sensitive::{MaskedJson, SensitiveStrings};
+use super::sensitive::{JsonWithSensitiveMasks, SensitiveStrings};
 use crate::base::Collect;
 use crate::config::code as config_code;
 use crate::import::message::{Message, code};
@@ -37,14 +37,14 @@ struct TerraformResource<'j> {
     resource_type: &'j str,
     is_managed: bool,
     /// The attributes in a state, or those after a plan is applied.
-    values: MaskedJson<'j>,
+    values: JsonWithSensitiveMasks<'j>,
     /// The Terraform resource's attributes before the plan is applied.
-    values_before_apply: Option<MaskedJson<'j>>,
+    values_before_apply: Option<JsonWithSensitiveMasks<'j>>,
 }
 
 impl<'j> TerraformResource<'j> {
     /// Looks up an attribute. If a plan does not know its value yet, returns the value before the plan.
-    fn attribute(&self, path: &str) -> Option<MaskedJson<'j>> {
+    fn attribute(&self, path: &str) -> Option<JsonWithSensitiveMasks<'j>> {
         self.values.get(path).or_else(|| self.values_before_apply.as_ref()?.get(path))
     }
 
@@ -116,31 +116,31 @@ fn resources_and_secrets(root: &Value) -> (Vec<TerraformResource<'_>>, Sensitive
     let mut secrets = SensitiveStrings::default();
     let mut before = BTreeMap::new();
     for (address, change) in &changes {
-        let old = MaskedJson::new(&change["before"], [&change["before_sensitive"]]);
+        let old = JsonWithSensitiveMasks::new(&change["before"], [&change["before_sensitive"]]);
         secrets.add_sensitive_strings_of(&old);
-        secrets.add_sensitive_strings_of(&MaskedJson::new(&change["after"], [&change["after_sensitive"]]));
+        secrets.add_sensitive_strings_of(&JsonWithSensitiveMasks::new(&change["after"], [&change["after_sensitive"]]));
         before.extend(old.raw.is_object().then_some((*address, old)));
     }
     let old_resources = module_resources(&prior["root_module"]);
     for resource in &old_resources {
         let masks = [&resource["sensitive_values"], &change_of(resource)["before_sensitive"]];
-        let old = MaskedJson::new(&resource["values"], masks);
+        let old = JsonWithSensitiveMasks::new(&resource["values"], masks);
         secrets.add_sensitive_strings_of(&old);
         before.insert(address_of(resource), old);
     }
     for output in [current, prior].into_iter().filter_map(|values| values["outputs"].as_object()).flatten() {
-        secrets.add_sensitive_strings_of(&MaskedJson::new(&output.1["value"], [&output.1["sensitive"]]));
+        secrets.add_sensitive_strings_of(&JsonWithSensitiveMasks::new(&output.1["value"], [&output.1["sensitive"]]));
     }
     for (name, variable) in root["variables"].as_object().into_iter().flatten() {
         let declared = &root["configuration"]["root_module"]["variables"][name];
-        secrets.add_sensitive_strings_of(&MaskedJson::new(&variable["value"], [&declared["sensitive"]]));
+        secrets.add_sensitive_strings_of(&JsonWithSensitiveMasks::new(&variable["value"], [&declared["sensitive"]]));
     }
     // Take data sources from the prior state: a Terraform plan lists those that it has already read nowhere else.
     let data_sources = old_resources.into_iter().filter(|resource| resource["mode"] == "data");
     let mut resources = Vec::new();
     for resource in module_resources(&current["root_module"]).into_iter().chain(data_sources) {
         let masks = [&resource["sensitive_values"], &change_of(resource)["after_sensitive"]];
-        let values = MaskedJson::new(&resource["values"], masks);
+        let values = JsonWithSensitiveMasks::new(&resource["values"], masks);
         secrets.add_sensitive_strings_of(&values);
         resources.push(TerraformResource {
             address: address_of(resource).to_owned(),
@@ -155,7 +155,7 @@ fn resources_and_secrets(root: &Value) -> (Vec<TerraformResource<'_>>, Sensitive
 
 /// The node pools that `cluster` defines itself. `standalone_pools` are the pools that have their own resource, which a
 /// GKE cluster lists as well.
-fn pools_defined_in_cluster<'j>(
+fn inline_node_pools_of_cluster<'j>(
     cluster: &TerraformResource<'j>,
     service: &'j ManagedServiceSchema,
     standalone_pools: &[&TerraformResource<'j>],
@@ -163,9 +163,10 @@ fn pools_defined_in_cluster<'j>(
     let Some(block) = service.inline_pools.filter(|_| !cluster.is_true_at("enable_autopilot")) else {
         return Vec::new();
     };
-    let listed = |list: Option<MaskedJson<'j>>| list.map_or_else(Vec::new, |list| list.items().collect_vec());
+    let listed =
+        |list: Option<JsonWithSensitiveMasks<'j>>| list.map_or_else(Vec::new, |list| list.items().collect_vec());
     let old = listed(cluster.values_before_apply.as_ref().and_then(|before| before.get(block)));
-    let pool = |(index, values): (usize, MaskedJson<'j>)| TerraformResource {
+    let pool = |(index, values): (usize, JsonWithSensitiveMasks<'j>)| TerraformResource {
         address: format!("{}.{block}[{index}]", cluster.address),
         resource_type: service.pool_type,
         is_managed: true,
@@ -222,7 +223,7 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
         u32::try_from(self.text[..start].matches('\n').count() + 1).unwrap_or(u32::MAX)
     }
 
-    fn warn(&mut self, line: u32, text: String, help: &str) {
+    fn add_warning(&mut self, line: u32, text: String, help: &str) {
         let warning = Message::warning(code::TERRAFORM, format!("{}:{line}", self.file_name), text);
         self.output.messages.push(warning.with_help(help));
     }
@@ -236,7 +237,7 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
             let (address, line) = (cluster.address.as_str(), self.first_line_mentioning(&cluster.address));
             self.add_resource_as_document(cluster, service.cluster_attributes, None, line);
             let own = pools.iter().copied().filter(|pool| owner(pool) == Some(address)).collect_vec();
-            for pool in pools_defined_in_cluster(cluster, service, &own) {
+            for pool in inline_node_pools_of_cluster(cluster, service, &own) {
                 self.add_resource_as_document(&pool, service.pool_attributes, Some(address), line);
             }
         }
@@ -283,7 +284,7 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
         if let Some(first) = pools.first().filter(|_| BTreeSet::from_iter(references).len() > cluster_count.max(1)) {
             let text = "the node pools in this file belong to several clusters, but are simulated as one".to_owned();
             let fix = "leave out the others with --exclude 'default/ADDRESS', then accept this gap";
-            self.warn(self.first_line_mentioning(&first.address), text, fix);
+            self.add_warning(self.first_line_mentioning(&first.address), text, fix);
         }
     }
 
@@ -310,8 +311,9 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
     }
 
     fn current_and_target_versions(&mut self, resource: &TerraformResource<'j>, line: u32) -> YamlMapEntries {
-        let text_at =
-            |values: &MaskedJson<'j>, path: &str| values.get(path).filter(|it| it.raw.is_string() && *it.raw != "");
+        let text_at = |values: &JsonWithSensitiveMasks<'j>, path: &str| {
+            values.get(path).filter(|it| it.raw.is_string() && *it.raw != "")
+        };
         let old = resource.values_before_apply.as_ref().unwrap_or(&resource.values);
         let running = RUNNING_VERSION_ATTRIBUTES.split(' ').find_map(|path| Some((path, text_at(old, path)?)));
         let changed = |path| {
@@ -333,7 +335,7 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
     fn warn_about_sensitive_values(&mut self, resource: &TerraformResource<'j>, paths: &[&str], line: u32) {
         if !paths.is_empty() {
             let text = format!("{} has sensitive values in {}, which are not read", resource.address, paths.join(", "));
-            self.warn(line, text, "set the corresponding keys in the imported scenario");
+            self.add_warning(line, text, "set the corresponding keys in the imported scenario");
         }
     }
 
@@ -347,7 +349,7 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
                 let text = format!("the plan {verb} {address}; removing all its nodes at once is not simulated");
                 let help = "add the new node pool in one plan, drain the old one, and delete it in a second plan; \
                             `--strategy blue-green-manual` simulates that";
-                self.warn(self.first_line_mentioning(address), text, help);
+                self.add_warning(self.first_line_mentioning(address), text, help);
             }
         }
     }
@@ -359,7 +361,7 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
             if json_array_items(&group.values.raw["tag"]).any(joins) {
                 let text = format!("{} is a group of self-managed nodes, which is not read", group.address);
                 let help = "read the cluster with --context NAME, or add a `[[node_pool]]` to the imported scenario";
-                self.warn(self.first_line_mentioning(&group.address), text, help);
+                self.add_warning(self.first_line_mentioning(&group.address), text, help);
             }
         }
     }

@@ -64,13 +64,14 @@ pub(super) fn unintended_differences(variants: &[VariantRuns<'_>]) -> Vec<Settin
         }
     };
     let ignored = ignored.into_iter().map(|(key, values)| describe(key.to_owned(), DifferenceKind::Ignored, &values));
-    let defaults =
-        differing_defaults(variants).into_iter().map(|(key, values)| describe(key, DifferenceKind::Default, &values));
+    let defaults = differing_default_setting_values(variants)
+        .into_iter()
+        .map(|(key, values)| describe(key, DifferenceKind::Default, &values));
     ignored.chain(defaults).collect_vec()
 }
 
 /// Each variant's value of every setting whose default differs.
-fn differing_defaults(variants: &[VariantRuns<'_>]) -> BTreeMap<String, Vec<Option<String>>> {
+fn differing_default_setting_values(variants: &[VariantRuns<'_>]) -> BTreeMap<String, Vec<Option<String>>> {
     let scenarios = || variants.iter().map(|it| &it.variant.plan);
     if scenarios().map(|scenario| scenario.strategy.name()).collect_set().len() < 2 {
         return BTreeMap::new();
@@ -98,11 +99,11 @@ fn differing_defaults(variants: &[VariantRuns<'_>]) -> BTreeMap<String, Vec<Opti
         let mut settings = effective_settings(scenario);
         values.iter_mut().for_each(|(path, values)| values.push(settings.remove(path)));
     }
-    merge_paths_into_wildcards(values, values_by_path.keys())
+    merge_setting_paths_into_wildcards(values, values_by_path.keys())
 }
 
 /// Merges the settings that differ in the same way in all node pools, or in all workloads.
-fn merge_paths_into_wildcards<'p>(
+fn merge_setting_paths_into_wildcards<'p>(
     mut values: BTreeMap<String, Vec<Option<String>>>,
     all_paths: impl Iterator<Item = &'p String>,
 ) -> BTreeMap<String, Vec<Option<String>>> {

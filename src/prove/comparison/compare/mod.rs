@@ -194,7 +194,7 @@ pub fn compare_risks(
         runner.map_parallel(&inputs, |runs| runs.summarize(stop)).into_iter().collect::<Result<_, _>>()?;
     if let Some(options) = risk {
         for (row, variant) in rows.iter_mut().zip(variants).filter(|(row, _)| row.passes_on_every_seed()) {
-            row.risk = risk::measure_single_fault_risk(variant, options, runner.work_for_nested_search())?;
+            row.risk = risk::measure_single_fault_risk(variant, options, runner.exec_options())?;
         }
     }
     let ranking = ranking::rank_variants(&mut rows, confidence, risk.is_some());
@@ -207,7 +207,7 @@ pub fn compare_risks(
     for run in rows.iter().flat_map(|row| &row.runs) {
         digest.update(run.digest.as_bytes());
     }
-    let monitor = ProgressAndCancellation::new(Some(stop), runner.work_for_nested_search().progress);
+    let monitor = ProgressAndCancellation::new(Some(stop), runner.exec_options().progress);
     Ok(Comparison {
         caveats: catch_enumerated_run_failure(|| review.caveats(scenario, simulated, monitor))?,
         existing_problems: sim::pre_upgrade_problems(scenario, ENUMERATED_SEED),

@@ -9,7 +9,7 @@ use super::{Variant, VariantRisk};
 use crate::base::{Collect, DynSort, Ratio};
 use crate::prove::explain;
 use crate::prove::runs::batch::{SearchFailure, run_seed};
-use crate::prove::runs::drawn::{RunEnding, RunMetrics, to_seconds};
+use crate::prove::runs::drawn::{RunEnding, RunMetrics, nanos_to_seconds};
 use crate::prove::runs::sweep::SeedHistograms;
 use crate::scenario;
 use crate::scenario::grid::Cell;
@@ -177,7 +177,8 @@ impl VariantRuns<'_> {
         let count = |keep: fn(&RunMetrics) -> bool| runs.iter().filter(|run| keep(run)).count() as u64;
         let pods: u64 = scenario.spec.apps.iter().map(|app| u64::from(app.replicas)).sum();
         let by_cause = sum_by_key(runs.iter().flat_map(|run| &run.causes).map(|(cause, lost)| (cause.clone(), *lost)));
-        let no_return = quantiles::of_integers(&sorted(runs.iter().filter_map(|run| run.no_return)), MEDIAN_QUANTILE);
+        let no_return =
+            quantiles::of_integers(&collect_ascending(runs.iter().filter_map(|run| run.no_return)), MEDIAN_QUANTILE);
         let mut sweep = SeedHistograms::default();
         runs.iter().for_each(|run| sweep.add(run.point));
         Ok(VariantResult {
@@ -196,19 +197,19 @@ impl VariantRuns<'_> {
             faults_fired: runs.iter().map(|run| run.fired.len() as u64).sum(),
             faults_missed: self.seed_counts_by_unfired_fault(),
             lost: percentiles(runs.iter().map(|run| run.lost), |lost| lost as f64),
-            exposed_s: percentiles(runs.iter().map(|run| run.exposed), to_seconds),
-            seconds: percentiles(runs.iter().filter_map(|run| run.duration), to_seconds),
+            exposed_s: percentiles(runs.iter().map(|run| run.exposed), nanos_to_seconds),
+            seconds: percentiles(runs.iter().filter_map(|run| run.duration), nanos_to_seconds),
             maintenance_windows: self.maintenance_windows_needed(),
             quorum_margin: runs.iter().map(|run| run.margin).min().flatten(),
-            api_gap_s: runs.iter().map(|run| run.api_gap).max().map(to_seconds).filter(|_| !is_managed),
+            api_gap_s: runs.iter().map(|run| run.api_gap).max().map(nanos_to_seconds).filter(|_| !is_managed),
             moves_per_pod: mean(runs.iter().map(|run| run.moves).sum::<u64>() as f64) / pods.max(1) as f64,
             min_ready: self.least_ready_workload(),
             peak_extra_nodes: runs.iter().map(|run| run.peak_extra_nodes).max().unwrap_or_default(),
             extra_node_hours: mean(runs.iter().map(RunMetrics::extra_node_hours).sum()),
             extra_cost: runs.iter().map(RunMetrics::extra_cost).sum::<Option<f64>>().map(mean),
-            no_return_s: no_return.map(to_seconds).filter(|_| !is_managed),
+            no_return_s: no_return.map(nanos_to_seconds).filter(|_| !is_managed),
             risk: None,
-            final_state: self.first_incomplete_run_state(stop)?,
+            final_state: self.final_state_of_first_incomplete_run(stop)?,
             sweep,
             front: false,
             mechanism: self.explanation_lines(&by_cause, stop)?,
@@ -232,12 +233,13 @@ impl VariantRuns<'_> {
 
     fn maintenance_windows_needed(&self) -> Option<u64> {
         let completed = || self.runs.iter().filter(|run| run.is_completed());
-        let used = sorted(completed().filter_map(|run| run.windows));
+        let used = collect_ascending(completed().filter_map(|run| run.windows));
         // Use the nearest-rank percentile, because a fractional number of maintenance windows has no meaning.
         let rank = (used.len() as u64 * u64::from(P95_QUANTILE.ppm())).div_ceil(1_000_000) as usize;
         used.get(rank.saturating_sub(1)).copied().or_else(|| {
             let window = self.variant.plan.max_duration?.as_nanos().max(1);
-            let duration = quantiles::of_integers(&sorted(completed().filter_map(|run| run.duration)), P95_QUANTILE)?;
+            let duration =
+                quantiles::of_integers(&collect_ascending(completed().filter_map(|run| run.duration)), P95_QUANTILE)?;
             Some(duration.div_ceil(window).max(1))
         })
     }
@@ -257,7 +259,7 @@ impl VariantRuns<'_> {
         self.runs.iter().position(predicate).map(|index| index as u64 + 1)
     }
 
-    fn first_incomplete_run_state(&self, stop: &AtomicBool) -> Result<Option<FinalState>, SearchFailure> {
+    fn final_state_of_first_incomplete_run(&self, stop: &AtomicBool) -> Result<Option<FinalState>, SearchFailure> {
         let Some(seed) = self.first_seed_where(|run| !run.is_completed()) else { return Ok(None) };
         let outcome = run_seed(&self.variant.plan, seed, false, stop)?.outcome;
         let pools = self.variant.plan.spec.pools.iter();
@@ -284,7 +286,8 @@ impl VariantRuns<'_> {
         let mut lines = Vec::new();
         if !losses_by_cause.is_empty() {
             let causes = losses_by_cause.iter().map(|(cause, lost)| (cause.as_str(), *lost as f64)).collect_vec();
-            lines.push(format!("lost requests by cause: {}", format_shares(causes, losses_by_cause.len())));
+            lines
+                .push(format!("lost requests by cause: {}", format_largest_percentages(causes, losses_by_cause.len())));
         }
         match refuted.zip(finished.outcome.reasons.first()) {
             Some((seed, reason)) => {
@@ -305,7 +308,7 @@ fn sum_by_key<K: Ord>(items: impl Iterator<Item = (K, u64)>) -> BTreeMap<K, u64>
     sums
 }
 
-fn sorted(values: impl Iterator<Item = u64>) -> Vec<u64> {
+fn collect_ascending(values: impl Iterator<Item = u64>) -> Vec<u64> {
     let mut ascending = values.collect_vec();
     ascending.dyn_sort();
     ascending
@@ -313,13 +316,13 @@ fn sorted(values: impl Iterator<Item = u64>) -> Vec<u64> {
 
 /// The median and the 5th and 95th percentiles. All are infinite if there are no values.
 fn percentiles(values: impl Iterator<Item = u64>, convert: fn(u64) -> f64) -> MetricSpread {
-    let ascending = sorted(values);
+    let ascending = collect_ascending(values);
     let at = |share| quantiles::of_integers(&ascending, share).map_or(f64::INFINITY, convert);
     MetricSpread { median: at(MEDIAN_QUANTILE), low: at(P5_QUANTILE), high: at(P95_QUANTILE) }
 }
 
 /// The `max_parts` largest parts, each with its percentage of the total.
-fn format_shares(mut parts: Vec<(&str, f64)>, max_parts: usize) -> String {
+fn format_largest_percentages(mut parts: Vec<(&str, f64)>, max_parts: usize) -> String {
     let total = parts.iter().map(|(_, part)| part).sum::<f64>().max(f64::MIN_POSITIVE);
     parts.dyn_sort_by(|one, other| other.1.total_cmp(&one.1));
     let shares = parts.iter().take(max_parts).map(|(name, part)| format!("{name} {:.0}%", part / total * 100.0));
@@ -332,6 +335,9 @@ fn longest_upgrade_phases(outcome: &Outcome) -> Option<String> {
         *phases.entry(&step.phase).or_default() += step.end_s.unwrap_or(step.start_s) - step.start_s;
     }
     (!phases.is_empty()).then(|| {
-        format!("longest upgrade phases: {}", format_shares(Vec::from_iter(phases), MAX_LISTED_UPGRADE_PHASES))
+        format!(
+            "longest upgrade phases: {}",
+            format_largest_percentages(Vec::from_iter(phases), MAX_LISTED_UPGRADE_PHASES)
+        )
     })
 }

@@ -141,7 +141,8 @@ impl<'k> LayoutCompiler<'k> {
                 memory: node.memory.unwrap_or(capacity.memory),
                 pods: node.max_pods.unwrap_or(capacity.pods),
             };
-            let profile = self.compile_node_profile(&own_labels, &[&taints[..], &node.taints].concat(), own_capacity);
+            let profile =
+                self.compile_node_scheduling_profile(&own_labels, &[&taints[..], &node.taints].concat(), own_capacity);
             let (name, version, cordoned) = (node.name.name.clone(), node.version, node.cordoned);
             nodes.push(InitialNode { name, zone, version, cordoned, do_not_disrupt: node.do_not_disrupt, profile });
             labels.push((zone, own_labels));
@@ -152,7 +153,7 @@ impl<'k> LayoutCompiler<'k> {
         };
         let mut launched = |zone: ZoneId| {
             let labels = self.labels_for_new_node(parsed_group, zone, &labels);
-            (zone, self.compile_node_profile(&labels, &taints, capacity))
+            (zone, self.compile_node_scheduling_profile(&labels, &taints, capacity))
         };
         NodeGroupLayout {
             first_node,
@@ -187,7 +188,7 @@ impl<'k> LayoutCompiler<'k> {
         shared
     }
 
-    fn compile_node_profile(
+    fn compile_node_scheduling_profile(
         &mut self,
         labels: &Labels,
         taints: &[Taint],

@@ -31,7 +31,7 @@ struct KeyRecordingReader<'r, 'a> {
 }
 
 impl<'a> KeyRecordingReader<'_, 'a> {
-    fn read_and_record_toml_line(&mut self, key: &'static str) -> Item<'a> {
+    fn read_optional_and_record(&mut self, key: &'static str) -> Item<'a> {
         let item = self.reader.optional(key);
         self.toml_lines.extend(item.value().map(|value| format!("{key} = {}", printed_value(value))));
         item

@@ -42,11 +42,11 @@ pub(super) struct ParsedNode {
 impl ParsedNodeGroup {
     pub(in crate::scenario) fn read(reader: &mut Reader<'_>) -> ParsedNodeGroup {
         let mut keys = KeyRecordingReader { reader, toml_lines: Vec::new() };
-        let labels = read_labels(&keys.read_and_record_toml_line("labels"));
-        let taints = Some(keys.read_and_record_toml_line("taints"))
+        let labels = read_labels(&keys.read_optional_and_record("labels"));
+        let taints = Some(keys.read_optional_and_record("taints"))
             .filter(Item::is_given)
             .map(|item| parse_string_or_array(&item));
-        let listed = keys.read_and_record_toml_line("nodes");
+        let listed = keys.read_optional_and_record("nodes");
         let tables = match listed.value().map(|value| &value.kind) {
             Some(ValueKind::Integer(_)) => listed.report_invalid(
                 "this key lists individual nodes; set their number with `count`, or `replicas` for the control plane",

@@ -64,24 +64,24 @@ impl ParsedPodPlacement {
     pub(in crate::scenario) fn read(reader: &mut Reader<'_>) -> ParsedPodPlacement {
         let mut keys = KeyRecordingReader { reader, toml_lines: Vec::new() };
         let terms = |item: Item<'_>| item.tables().into_iter().map(read_affinity_term_table).collect_vec();
-        let pods = keys.read_and_record_toml_line("pods");
+        let pods = keys.read_optional_and_record("pods");
         ParsedPodPlacement {
-            node_selector: parse_string_or_array(&keys.read_and_record_toml_line("node_selector")),
-            tolerations: parse_string_or_array(&keys.read_and_record_toml_line("tolerations")),
+            node_selector: parse_string_or_array(&keys.read_optional_and_record("node_selector")),
+            tolerations: parse_string_or_array(&keys.read_optional_and_record("tolerations")),
             host_ports: keys
-                .read_and_record_toml_line("host_ports")
+                .read_optional_and_record("host_ports")
                 .items()
                 .iter()
                 .filter_map(Item::string)
                 .map(str::to_owned)
                 .collect_vec(),
-            preempts: keys.read_and_record_toml_line("preempts").bool().unwrap_or(true),
-            do_not_disrupt: read_do_not_disrupt(&keys.read_and_record_toml_line("do_not_disrupt")),
-            safe_to_evict: keys.read_and_record_toml_line("safe_to_evict").bool(),
-            affinity: terms(keys.read_and_record_toml_line("pod_affinity")),
-            anti_affinity: terms(keys.read_and_record_toml_line("pod_anti_affinity")),
+            preempts: keys.read_optional_and_record("preempts").bool().unwrap_or(true),
+            do_not_disrupt: read_do_not_disrupt(&keys.read_optional_and_record("do_not_disrupt")),
+            safe_to_evict: keys.read_optional_and_record("safe_to_evict").bool(),
+            affinity: terms(keys.read_optional_and_record("pod_affinity")),
+            anti_affinity: terms(keys.read_optional_and_record("pod_anti_affinity")),
             spreads: keys
-                .read_and_record_toml_line("topology_spread")
+                .read_optional_and_record("topology_spread")
                 .tables()
                 .into_iter()
                 .map(read_spread_constraint)

@@ -26,12 +26,12 @@ pub(super) static CLUSTER_AUTOSCALER_CATALOG_ENTRY: CatalogEntry = CatalogEntry 
 };
 
 const AUTOSCALER_FAQ_SOURCE: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md";
-const DURATION_KIND: SettingKind = SettingKind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) };
+const DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) };
 
 static CLUSTER_AUTOSCALER_SETTINGS: [Setting; 13] = [
     setting(
         "scan_interval",
-        DURATION_KIND,
+        DURATION_SETTING_KIND,
         "\"10s\"",
         "How often the autoscaler checks whether to scale up or down (--scan-interval).",
         AUTOSCALER_FAQ_SOURCE,
@@ -53,42 +53,42 @@ static CLUSTER_AUTOSCALER_SETTINGS: [Setting; 13] = [
     ),
     setting(
         "unneeded_time",
-        DURATION_KIND,
+        DURATION_SETTING_KIND,
         "\"10m\"",
         "How long a node must be unneeded before it is removed (--scale-down-unneeded-time).",
         AUTOSCALER_FAQ_SOURCE,
     ),
     setting(
         "unready_time",
-        DURATION_KIND,
+        DURATION_SETTING_KIND,
         "\"20m\"",
         "How long a NotReady node must be unneeded before it is removed (--scale-down-unready-time).",
         AUTOSCALER_FAQ_SOURCE,
     ),
     setting(
         "delay_after_add",
-        DURATION_KIND,
+        DURATION_SETTING_KIND,
         "\"10m\"",
         "How long scale-down is paused after a scale-up (--scale-down-delay-after-add).",
         AUTOSCALER_FAQ_SOURCE,
     ),
     setting(
         "delay_after_failure",
-        DURATION_KIND,
+        DURATION_SETTING_KIND,
         "\"3m\"",
         "How long scale-down is paused after a failed scale-down (--scale-down-delay-after-failure).",
         AUTOSCALER_FAQ_SOURCE,
     ),
     setting(
         "max_graceful_termination",
-        DURATION_KIND,
+        DURATION_SETTING_KIND,
         "\"600s\"",
         "Maximum termination grace period for a pod during scale-down (--max-graceful-termination-sec).",
         AUTOSCALER_FAQ_SOURCE,
     ),
     setting(
         "max_pod_eviction_time",
-        DURATION_KIND,
+        DURATION_SETTING_KIND,
         "\"2m\"",
         "How long to retry an eviction that a PodDisruptionBudget blocks before the node's scale-down fails \
          (--max-pod-eviction-time).",
@@ -96,7 +96,7 @@ static CLUSTER_AUTOSCALER_SETTINGS: [Setting; 13] = [
     ),
     setting(
         "max_node_provision_time",
-        DURATION_KIND,
+        DURATION_SETTING_KIND,
         "\"15m\"",
         "How long a new instance may take to register as a node before it is abandoned (--max-node-provision-time).",
         AUTOSCALER_FAQ_SOURCE,
@@ -111,7 +111,7 @@ static CLUSTER_AUTOSCALER_SETTINGS: [Setting; 13] = [
     ),
     setting(
         "system_pod_timeout",
-        DURATION_KIND,
+        DURATION_SETTING_KIND,
         "\"1h\"",
         "How long after its creation a kube-system pod blocks scale-down of its node \
          (--blocking-system-pod-distruption-timeout).",

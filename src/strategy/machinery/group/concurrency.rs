@@ -5,7 +5,7 @@ use std::cell::LazyCell;
 
 use super::GroupUpgrade;
 use crate::base::{Collect, Span, Time};
-use crate::strategy::checks::annotations::HonoredAnnotations;
+use crate::strategy::checks::annotations::HonoredDisruptionAnnotations;
 use crate::strategy::checks::pdb_checks;
 use crate::strategy::machinery::condition::count_unready_nodes;
 use crate::strategy::machinery::order::reboot_lock_poll_schedule;
@@ -93,7 +93,7 @@ impl GroupUpgrade {
 
     /// Registers a wake-up for when the annotations that protect pending nodes expire or the annotated pods are gone.
     fn wake_when_node_protection_ends(&self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) {
-        if self.drain_options.honored_annotations == HonoredAnnotations::Nothing
+        if self.drain_options.honored_annotations == HonoredDisruptionAnnotations::Nothing
             || self.pending.is_empty()
             || self.next_pending_node_index(stage, turn).is_some()
         {

@@ -17,8 +17,8 @@ use crate::strategy::actor::{Actor, Orders, Wakeups};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::shell::{
-    COMMAND_STARTUP_TIME_SETTING, DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING, DRAIN_METHOD_SETTING,
-    EVICTION_RETRY_OVERHEAD_SETTING, operator_drain_settings,
+    DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING, DRAIN_METHOD_SETTING, EVICTION_RETRY_OVERHEAD_SETTING,
+    SHELL_COMMAND_STARTUP_TIME_SETTING, operator_drain_settings,
 };
 use crate::strategy::start::{START, waits_for_start};
 use crate::strategy::turn::{ActorTurn, CommandIds};
@@ -52,7 +52,7 @@ static MANUAL_RESTART_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
 
 const PROCESS_DOWNTIME_ESTIMATE_SOURCE: &str =
     "rollproof's estimate of how long a node's processes stay stopped: the time to install a package";
-const DURATION_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+const DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 
 const fn duration_setting(
     key: &'static str,
@@ -60,12 +60,12 @@ const fn duration_setting(
     about: &'static str,
     source: &'static str,
 ) -> Setting {
-    Setting { key, about, kind: DURATION_KIND, default, unit: "", source }
+    Setting { key, about, kind: DURATION_SETTING_KIND, default, unit: "", source }
 }
 
 static MANUAL_RESTART_SETTINGS: [Setting; 17] = [
     START,
-    COMMAND_STARTUP_TIME_SETTING,
+    SHELL_COMMAND_STARTUP_TIME_SETTING,
     DRAIN_METHOD_SETTING,
     EVICTION_RETRY_OVERHEAD_SETTING,
     Setting {

@@ -123,7 +123,7 @@ impl WorkerRestart {
                 if runs_shell_command && !self.startup_delay.has_elapsed(settings.command_startup_delay, turn) {
                     return None;
                 }
-                self.perform_action(then, settings, turn)
+                self.run_delayed_restart_action(then, settings, turn)
             }
             RestartState::AwaitingReady { poll } if poll.ticks_at(now) && ready => match settings.drain {
                 Some(_) => {
@@ -153,7 +153,7 @@ impl WorkerRestart {
         Some(Ok(next))
     }
 
-    fn perform_action(
+    fn run_delayed_restart_action(
         &self,
         action: DelayedRestartAction,
         settings: &RestartScriptSettings,

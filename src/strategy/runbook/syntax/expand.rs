@@ -81,7 +81,7 @@ impl RunbookExpander {
     }
 
     /// Adds `bytes` to the expanded size of the runbook. Returns whether the total is still within the limit.
-    fn try_count_expanded_bytes(&mut self, bytes: usize, line: usize) -> bool {
+    fn add_size_and_check_limit(&mut self, bytes: usize, line: usize) -> bool {
         let was_within = self.expanded_bytes <= MAX_EXPANDED_RUNBOOK_BYTES;
         self.expanded_bytes = self.expanded_bytes.saturating_add(bytes);
         if was_within && self.expanded_bytes > MAX_EXPANDED_RUNBOOK_BYTES {
@@ -134,7 +134,7 @@ impl RunbookExpander {
         let items: Vec<Option<String>> = items.map_or(vec![None], |items| items.into_iter().map(Some).collect_vec());
         let count = items.len();
         for (index, item) in items.into_iter().enumerate() {
-            if !self.try_count_expanded_bytes(EXPANSION_OVERHEAD_BYTES_PER_COMMAND, for_loop.line) {
+            if !self.add_size_and_check_limit(EXPANSION_OVERHEAD_BYTES_PER_COMMAND, for_loop.line) {
                 return;
             }
             let first = self.runbook.steps.len();
@@ -163,7 +163,7 @@ impl RunbookExpander {
                 value?.as_ref()?
             }
         };
-        self.try_count_expanded_bytes(text.len(), line).then_some(text)
+        self.add_size_and_check_limit(text.len(), line).then_some(text)
     }
 
     /// Expands words, and splits their unquoted variables at white space. `None` after an error.
@@ -198,7 +198,7 @@ impl RunbookExpander {
 
     fn expand_simple_command(&mut self, words: &[Word], shell: &mut ShellState, may_fail: bool) {
         let (Some(first), Some(last)) = (words.first(), words.last()) else { return };
-        if !self.try_count_expanded_bytes(EXPANSION_OVERHEAD_BYTES_PER_COMMAND, first.line) {
+        if !self.add_size_and_check_limit(EXPANSION_OVERHEAD_BYTES_PER_COMMAND, first.line) {
             return;
         }
         let assignments = if first.is_keyword("export") { &words[1..] } else { words };

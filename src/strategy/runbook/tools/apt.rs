@@ -4,7 +4,7 @@ use super::arguments::{CommandArguments, UsageError, parse_version};
 use super::ssh;
 use crate::base::{Time, Version};
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, continue_command,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, command_still_running,
 };
 use crate::strategy::runbook::side_effects::NodePackages;
 use crate::world::ids::NodeId;
@@ -179,7 +179,7 @@ impl AptInstallCommand {
             return Ok(None);
         }
         context.enter_phase(UpgradeUnit::Node(node), StepPhase::Premarked);
-        continue_command(RunningAptInstall {
+        command_still_running(RunningAptInstall {
             node,
             changes,
             unpacked_at: context.turn.now() + context.config.package_install_time,

@@ -4,7 +4,7 @@ use super::CommandAwaitingResponse;
 use super::arguments::{CommandArguments, UsageError};
 use crate::strategy::runbook::cluster::control_plane_nodes;
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, CommandExitResult, CommandStartResult, continue_command,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, command_still_running,
 };
 use crate::strategy::runbook::side_effects::SavedEtcdSnapshot;
 use crate::world::ids::{MasterId, NodeId};
@@ -69,7 +69,7 @@ impl EtcdctlCommand {
             EtcdctlCommand::Save(path) => {
                 let revision = seen.store().revision().0;
                 context.state.snapshots.push(SavedEtcdSnapshot { node, path: path.clone(), revision });
-                return continue_command(CommandAwaitingResponse {
+                return command_still_running(CommandAwaitingResponse {
                     request_id: context.turn.give(Command::Snapshot),
                     on_success: format!("Snapshot saved at {path}"),
                     on_error: |_| CommandError::new(ETCDCTL_TIMEOUT_MESSAGE),
@@ -111,7 +111,7 @@ fn start_snapshot_restore(node: NodeId, path: &str, context: &mut CommandContext
         return Err(failure.with_fix("restore the snapshot that was saved last"));
     }
     context.enter_phase(UpgradeUnit::Masters, StepPhase::Transition);
-    continue_command(CommandAwaitingResponse {
+    command_still_running(CommandAwaitingResponse {
         request_id: context.turn.give(Command::Restore),
         on_success: format!(
             "restored snapshot {path}\n(rollproof: restored every member and restarted the API servers)"

@@ -14,7 +14,8 @@ use crate::strategy::runbook::cluster::{
     control_plane_nodes, is_listed_by_kubectl, kubectl_visible_nodes, node_name, oldest_api_server_version,
 };
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, CommandExitResult, CommandStartResult, PollSchedule, RunningCommand, continue_command,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, PollSchedule, RunningCommand,
+    command_still_running,
 };
 use crate::strategy::runbook::side_effects::KopsState;
 use crate::strategy::self_hosted::kops::{
@@ -178,7 +179,7 @@ impl KopsCommand {
                 let now = context.turn.now();
                 context.print("Validating cluster");
                 let poll_schedule = PollSchedule::new(now, KOPS_API_WAIT_POLL_INTERVAL, Some(*wait));
-                return continue_command(RunningKopsValidation {
+                return command_still_running(RunningKopsValidation {
                     poll_schedule,
                     required_successes: *count,
                     consecutive_successes: 0,
@@ -320,7 +321,7 @@ fn start_rolling_update(
         nodes: state.worker_template_version,
         ..seen.goal
     };
-    continue_command(RunningRollingUpdate { update: release.rolling_update(options), goal })
+    command_still_running(RunningRollingUpdate { update: release.rolling_update(options), goal })
 }
 
 #[derive(Clone, Debug)]

@@ -11,7 +11,7 @@ use crate::strategy::runbook::cluster::{
     control_plane_nodes, kubectl_visible_nodes, node_name, oldest_api_server_version,
 };
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, continue_command,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, command_still_running,
 };
 use crate::strategy::runbook::side_effects::NodePackages;
 use crate::strategy::self_hosted::kubeadm::{STATIC_POD_READY_TIMEOUT, control_plane_steps};
@@ -233,7 +233,7 @@ impl KubeadmUpgradeCommand {
         let pull_time = context.config.image_pull_time;
         let steps = control_plane_steps(pull_time, self.upgrades_etcd, None, Some(STATIC_POD_READY_TIMEOUT));
         let run = SingleNodeStepRunner::new(node, steps, context.turn.now());
-        continue_command(RunningStaticPodUpgrade { run, version, is_apply: self.version.is_some() })
+        command_still_running(RunningStaticPodUpgrade { run, version, is_apply: self.version.is_some() })
     }
 
     fn check_version_policy(

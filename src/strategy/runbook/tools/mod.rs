@@ -12,7 +12,7 @@ mod systemd;
 pub(super) use arguments::UsageError;
 
 use super::context::{
-    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, continue_command,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, command_still_running,
 };
 use crate::base::{Span, Time};
 use crate::config::quantity;
@@ -68,7 +68,7 @@ pub(super) fn parse_command(words: &[String], has_host: bool) -> Result<(String,
     let action = match program {
         "true" | ":" => RunbookAction::Nothing,
         "echo" => RunbookAction::Echo(rest.join(" ")),
-        "sleep" => RunbookAction::Sleep(sleep_duration(&mut arguments)?),
+        "sleep" => RunbookAction::Sleep(parse_sleep_duration(&mut arguments)?),
         "kubectl" => RunbookAction::Kubectl(kubectl::parse_kubectl(&mut arguments)?),
         "kops" => RunbookAction::Kops(kops::parse_kops(&mut arguments)?),
         "kubeadm" => RunbookAction::OnNode(NodeAction::Kubeadm(kubeadm::parse_kubeadm(&mut arguments)?)),
@@ -90,7 +90,7 @@ pub(super) fn parse_command(words: &[String], has_host: bool) -> Result<(String,
     Ok((arguments.command_name, action))
 }
 
-fn sleep_duration(arguments: &mut CommandArguments) -> Result<Span, UsageError> {
+fn parse_sleep_duration(arguments: &mut CommandArguments) -> Result<Span, UsageError> {
     let text = arguments.take_operands(1..=1, "one duration")?.concat();
     let unit = if text.ends_with(|c: char| c.is_ascii_digit()) { "s" } else { "" };
     quantity::span(&(text + unit)).map_err(|why| UsageError::new("invalid duration for `sleep`", why))
@@ -107,9 +107,9 @@ impl RunbookAction {
             }
             RunbookAction::Sleep(span) => {
                 context.enter_phase(UpgradeUnit::Cluster, StepPhase::Soak);
-                continue_command(SleepUntil(context.turn.now() + *span))
+                command_still_running(SleepUntil(context.turn.now() + *span))
             }
-            RunbookAction::Fault(fault) => continue_command(CommandAwaitingResponse {
+            RunbookAction::Fault(fault) => command_still_running(CommandAwaitingResponse {
                 request_id: context.turn.give(Command::InjectFault(*fault)),
                 on_success: String::new(),
                 on_error: CommandError::from_api_error,

@@ -4,7 +4,7 @@ use super::SleepUntil;
 use super::arguments::{CommandArguments, UsageError};
 use crate::base::Span;
 use crate::strategy::machinery::restart_node_processes;
-use crate::strategy::runbook::context::{CommandContext, CommandStartResult, continue_command};
+use crate::strategy::runbook::context::{CommandContext, CommandStartResult, command_still_running};
 use crate::strategy::runbook::side_effects::NodePackages;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::command::{Command, NodeProcess};
@@ -54,11 +54,13 @@ impl SystemdCommand {
                 context.print(format!("Connection to {} closed by remote host.", context.node_name(node)));
             }
         }
-        if context.state.kubelets_awaiting_restart.remove(&node).is_some() && skips_required_drain(node, context) {
+        if context.state.kubelets_awaiting_restart.remove(&node).is_some()
+            && is_minor_upgrade_of_undrained_node(node, context)
+        {
             context.state.undrained_upgrade.get_or_insert((context.log_index, node));
         }
         context.enter_phase(UpgradeUnit::Node(node), StepPhase::Transition);
-        continue_command(SleepUntil(context.turn.now() + SYSTEMCTL_COMMAND_DURATION))
+        command_still_running(SleepUntil(context.turn.now() + SYSTEMCTL_COMMAND_DURATION))
     }
 }
 
@@ -66,7 +68,7 @@ impl SystemdCommand {
 ///
 /// Source: Kubernetes documentation, "Version Skew Policy": pods must be drained first, because in-place minor version
 /// kubelet upgrades are not supported.
-fn skips_required_drain(node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> bool {
+fn is_minor_upgrade_of_undrained_node(node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> bool {
     let seen = context.turn.seen;
     let stays = |pod: PodId| !seen.is_of_daemon_set(pod) && seen.pod(pod).is_some_and(|pod| pod.deleting.is_none());
     let installed = NodePackages::kubelet_version(node, context);

@@ -147,7 +147,7 @@ impl InstanceGroupUpdate {
             }
             GroupUpdateState::Detach => Some(self.detach_instances_for_surge(turn)),
             GroupUpdateState::DetachInterval { until } => (turn.now() >= *until).then(|| {
-                let validation = ValidationLoop::start(settings, self.key, self.timeline_subject(), turn);
+                let validation = ValidationLoop::start(settings, self.key, self.node_or_pool_for_timeline(), turn);
                 GroupUpdateState::ValidateAfterDetach(validation)
             }),
             GroupUpdateState::ValidateAfterDetach(validation) => {
@@ -160,7 +160,7 @@ impl InstanceGroupUpdate {
                 Some(self.on_instance_finished(finished_index, settings, turn))
             }
             GroupUpdateState::ValidateAfterInstance(validation) => match run_validation(validation, settings, turn)? {
-                Ok(()) => Some(self.collect_finished_updates(GroupUpdateState::StartNextInstance)),
+                Ok(()) => Some(self.remove_finished_instance_updates(GroupUpdateState::StartNextInstance)),
                 Err(error) => Some(GroupUpdateState::Abort(error)),
             },
             GroupUpdateState::WaitForRemaining => self.await_remaining_instances(settings, turn),
@@ -175,7 +175,7 @@ impl InstanceGroupUpdate {
         }
     }
 
-    fn timeline_subject(&self) -> UpgradeUnit {
+    fn node_or_pool_for_timeline(&self) -> UpgradeUnit {
         match self.key {
             InstanceGroupKey::Pool(pool) => UpgradeUnit::Pool(pool),
             InstanceGroupKey::ControlPlane(_) => self
@@ -192,7 +192,8 @@ impl InstanceGroupUpdate {
         if settings.cloudonly {
             return GroupUpdateState::StartNextInstance;
         }
-        let validation = ValidationLoop::start_before_group_update(settings, self.key, self.timeline_subject(), turn);
+        let validation =
+            ValidationLoop::start_before_group_update(settings, self.key, self.node_or_pool_for_timeline(), turn);
         GroupUpdateState::ValidateBefore(validation)
     }
 
@@ -268,7 +269,7 @@ impl InstanceGroupUpdate {
         match update.result() {
             Some(Err(error)) => GroupUpdateState::Abort(error.clone()),
             Some(Ok(())) | None if settings.cloudonly => {
-                self.collect_finished_updates(GroupUpdateState::StartNextInstance)
+                self.remove_finished_instance_updates(GroupUpdateState::StartNextInstance)
             }
             Some(Ok(())) | None => {
                 let unit = UpgradeUnit::Node(update.node());
@@ -278,7 +279,7 @@ impl InstanceGroupUpdate {
     }
 
     /// Removes finished instance updates from the running list. Returns `next_state`, or `Abort` if any of them failed.
-    fn collect_finished_updates(&mut self, next_state: GroupUpdateState) -> GroupUpdateState {
+    fn remove_finished_instance_updates(&mut self, next_state: GroupUpdateState) -> GroupUpdateState {
         let failed =
             self.running_updates.iter().find_map(|update| update.result().and_then(|result| result.clone().err()));
         self.running_updates.retain(|update| update.result().is_none());
@@ -293,7 +294,9 @@ impl InstanceGroupUpdate {
         let Some(last) = self.running_updates.last().map(InstanceUpdate::node) else {
             return Some(GroupUpdateState::Finished(Ok(())));
         };
-        if let GroupUpdateState::Abort(error) = self.collect_finished_updates(GroupUpdateState::WaitForRemaining) {
+        if let GroupUpdateState::Abort(error) =
+            self.remove_finished_instance_updates(GroupUpdateState::WaitForRemaining)
+        {
             return Some(GroupUpdateState::Abort(error));
         }
         match (self.running_updates.is_empty(), settings.cloudonly) {

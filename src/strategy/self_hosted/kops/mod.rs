@@ -28,29 +28,29 @@ use settings::{KopsPresetDefaults, KopsSettings, kops_settings_for_preset};
 
 /// The `kops` strategy: current kOps releases.
 pub static KOPS: StrategyEntry = StrategyEntry {
-    entry: &KOPS_STRATEGY_INFO,
-    build: |values| build_kops_actor(values, KopsReleaseBehavior::CURRENT),
+    entry: &KOPS_CATALOG_ENTRY,
+    build: |values| build_kops_actor(values, KopsReleaseBehavior::SINCE_KOPS_1_32),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
 /// The `kops-1.30` strategy: kOps 1.24 to 1.30.
 pub static KOPS_1_30: StrategyEntry = StrategyEntry {
-    entry: &KOPS_1_30_STRATEGY_INFO,
-    build: |values| build_kops_actor(values, KopsReleaseBehavior::V1_30),
+    entry: &KOPS_1_30_CATALOG_ENTRY,
+    build: |values| build_kops_actor(values, KopsReleaseBehavior::KOPS_1_24_TO_1_30),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
 /// The `kops-1.15` strategy: kOps 1.15, which validates the cluster between nodes instead of waiting for minutes.
 pub static KOPS_1_15: StrategyEntry = StrategyEntry {
-    entry: &KOPS_1_15_STRATEGY_INFO,
-    build: |values| build_kops_actor(values, KopsReleaseBehavior::V1_15),
+    entry: &KOPS_1_15_CATALOG_ENTRY,
+    build: |values| build_kops_actor(values, KopsReleaseBehavior::OF_KOPS_1_15),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
 /// The `kops-2018` strategy: kOps 1.9 to 1.12.
 pub static KOPS_2018: StrategyEntry = StrategyEntry {
-    entry: &KOPS_2018_STRATEGY_INFO,
-    build: |values| build_kops_actor(values, KopsReleaseBehavior::V1_9),
+    entry: &KOPS_2018_CATALOG_ENTRY,
+    build: |values| build_kops_actor(values, KopsReleaseBehavior::KOPS_1_9_TO_1_12),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
@@ -69,7 +69,7 @@ pub(in crate::strategy) fn build_with_pool_overrides<'v>(
     Box::new(RollingUpdate::new(KopsSettings::from_values(values, release)).with_pool_settings(pools))
 }
 
-static KOPS_STRATEGY_INFO: CatalogEntry = CatalogEntry {
+static KOPS_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "kops",
     about: "Current kOps (`kops reconcile cluster`): replaces control-plane nodes, then workers with one surge node.",
     details: "kOps updates the control plane's launch templates and replaces those nodes one at a time. Only then does \
@@ -86,7 +86,7 @@ static KOPS_STRATEGY_INFO: CatalogEntry = CatalogEntry {
     sources: KOPS_CODE_SOURCES,
 };
 
-static KOPS_1_30_STRATEGY_INFO: CatalogEntry = CatalogEntry {
+static KOPS_1_30_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "kops-1.30",
     about: "kOps 1.24 to 1.30 (`update cluster`, then `rolling-update cluster`): new workers can be newer than the \
             control plane.",
@@ -110,7 +110,7 @@ static CURRENT_KOPS_SETTINGS: [Setting; 17] = kops_settings_for_preset(&KopsPres
     deregister_control_plane: "true",
 });
 
-static KOPS_1_15_STRATEGY_INFO: CatalogEntry = CatalogEntry {
+static KOPS_1_15_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "kops-1.15",
     about: "kOps 1.15: short waits, one validation between nodes, no surge, no drain timeout.",
     details: "kOps 1.15 works like the `kops` strategy, but without PreferNoSchedule taints, surge or load balancer \
@@ -133,7 +133,7 @@ static KOPS_1_15_SETTINGS: [Setting; 17] = kops_settings_for_preset(&KopsPresetD
     deregister_control_plane: "false",
 });
 
-static KOPS_2018_STRATEGY_INFO: CatalogEntry = CatalogEntry {
+static KOPS_2018_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "kops-2018",
     about: "kOps 1.9 to 1.12: long fixed waits, one validation, and control-plane errors do not stop the upgrade.",
     details: "kOps 1.9 to 1.12 works like the `kops-1.15` strategy, but waits five minutes after each control-plane \

@@ -4,16 +4,16 @@ use std::sync::LazyLock;
 
 use super::rolling_update::RollingUpdate;
 use super::settings::{InstanceGroupRoles, KopsReleaseBehavior, KopsSettings};
-use super::{KOPS_1_15_STRATEGY_INFO, KOPS_1_30_STRATEGY_INFO, KOPS_2018_STRATEGY_INFO, KOPS_STRATEGY_INFO};
+use super::{KOPS_1_15_CATALOG_ENTRY, KOPS_1_30_CATALOG_ENTRY, KOPS_2018_CATALOG_ENTRY, KOPS_CATALOG_ENTRY};
 use crate::base::{IntOrPercent, Span, Version};
 
 /// The kOps presets, newest first. A Kubernetes version uses the first preset whose `from_minor` it has reached.
 static KOPS_RELEASE_PRESETS: LazyLock<[KopsReleasePreset; 4]> = LazyLock::new(|| {
     let presets = [
-        (&KOPS_STRATEGY_INFO, KopsReleaseBehavior::CURRENT, 31),
-        (&KOPS_1_30_STRATEGY_INFO, KopsReleaseBehavior::V1_30, 18),
-        (&KOPS_1_15_STRATEGY_INFO, KopsReleaseBehavior::V1_15, 15),
-        (&KOPS_2018_STRATEGY_INFO, KopsReleaseBehavior::V1_9, 0),
+        (&KOPS_CATALOG_ENTRY, KopsReleaseBehavior::SINCE_KOPS_1_32, 31),
+        (&KOPS_1_30_CATALOG_ENTRY, KopsReleaseBehavior::KOPS_1_24_TO_1_30, 18),
+        (&KOPS_1_15_CATALOG_ENTRY, KopsReleaseBehavior::OF_KOPS_1_15, 15),
+        (&KOPS_2018_CATALOG_ENTRY, KopsReleaseBehavior::KOPS_1_9_TO_1_12, 0),
     ];
     presets.map(|(entry, release, from_minor)| KopsReleasePreset {
         name: entry.name,

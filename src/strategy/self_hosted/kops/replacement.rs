@@ -41,7 +41,7 @@ impl ReplacementNodeTracker {
     }
 
     /// Whether the replacement instance's node is not Ready yet.
-    pub(super) fn is_pending(&self) -> bool {
+    pub(super) fn is_awaiting_ready_node(&self) -> bool {
         !matches!(self.stage, ReplacementState::Ready)
     }
 
@@ -76,7 +76,7 @@ impl ReplacementNodeTracker {
 
     /// Wakes kOps when an instance or node changes, until the replacement node is Ready.
     pub(super) fn register_wakeups(&self, turn: &mut ActorTurn<'_, '_>) {
-        if self.is_pending() {
+        if self.is_awaiting_ready_node() {
             turn.poll(Poll { phase: self.started_at, period: REPLACEMENT_NODE_POLL_INTERVAL }, WatchedState::Machines);
         }
     }
@@ -95,7 +95,7 @@ fn find_replacement_instance(
     };
     cluster_view
         .instance_index
-        .instances_in_slot(gone.slot)
+        .instances_with_node_group_index(gone.slot)
         .take_while(|node| node.index() >= min_instance_index)
         .find(|node| same(cluster_view.instance(*node)))
 }

@@ -226,7 +226,7 @@ impl RollingUpdate {
         for replacement in &mut self.replacements {
             replacement.update_replacement_phase(turn);
         }
-        self.replacements.retain(ReplacementNodeTracker::is_pending);
+        self.replacements.retain(ReplacementNodeTracker::is_awaiting_ready_node);
         self.last_checked_counters = mark.map(|mark| (mark, self.replacements.len()));
     }
 }
@@ -266,7 +266,9 @@ fn groups_to_update(
     keys.dyn_sort();
     Ok(keys
         .into_iter()
-        .filter_map(|(_, name, key)| build_group_update_if_needed(key, name, update.settings_of(key), cluster_view))
+        .filter_map(|(_, name, key)| {
+            group_update_if_instances_outdated(key, name, update.settings_of(key), cluster_view)
+        })
         .collect_vec())
 }
 
@@ -284,7 +286,7 @@ fn is_group_selected(key: InstanceGroupKey, roles: InstanceGroupRoles, cluster_v
 
 /// Returns an instance group's rolling update, or `None` if it has no instance to replace. kOps replaces outdated and
 /// detached instances, and all instances with `force`.
-fn build_group_update_if_needed(
+fn group_update_if_instances_outdated(
     key: InstanceGroupKey,
     name: String,
     settings: &KopsSettings,

@@ -47,7 +47,7 @@ pub(in crate::strategy) struct KopsReleaseBehavior {
 
 impl KopsReleaseBehavior {
     /// The behavior of kOps 1.32 and later.
-    pub(in crate::strategy) const CURRENT: KopsReleaseBehavior = KopsReleaseBehavior {
+    pub(in crate::strategy) const SINCE_KOPS_1_32: KopsReleaseBehavior = KopsReleaseBehavior {
         api_qps_and_burst: (20, 50),
         taints_prefer_no_schedule: true,
         deregisters_before_drain: true,
@@ -60,13 +60,13 @@ impl KopsReleaseBehavior {
         stops_on_control_plane_error: true,
     };
     /// The behavior of kOps 1.24 to 1.30.
-    pub(in crate::strategy) const V1_30: KopsReleaseBehavior = KopsReleaseBehavior {
+    pub(in crate::strategy) const KOPS_1_24_TO_1_30: KopsReleaseBehavior = KopsReleaseBehavior {
         fails_validation_after_timeout: false,
         updates_worker_templates_last: false,
-        ..KopsReleaseBehavior::CURRENT
+        ..KopsReleaseBehavior::SINCE_KOPS_1_32
     };
     /// The behavior of kOps 1.15.
-    pub(in crate::strategy) const V1_15: KopsReleaseBehavior = KopsReleaseBehavior {
+    pub(in crate::strategy) const OF_KOPS_1_15: KopsReleaseBehavior = KopsReleaseBehavior {
         api_qps_and_burst: (5, 10),
         taints_prefer_no_schedule: false,
         deregisters_before_drain: false,
@@ -79,8 +79,8 @@ impl KopsReleaseBehavior {
         stops_on_control_plane_error: true,
     };
     /// The behavior of kOps 1.9 to 1.12. As in 1.9, an error in a control-plane group does not stop the update.
-    pub(in crate::strategy) const V1_9: KopsReleaseBehavior =
-        KopsReleaseBehavior { stops_on_control_plane_error: false, ..KopsReleaseBehavior::V1_15 };
+    pub(in crate::strategy) const KOPS_1_9_TO_1_12: KopsReleaseBehavior =
+        KopsReleaseBehavior { stops_on_control_plane_error: false, ..KopsReleaseBehavior::OF_KOPS_1_15 };
 }
 
 /// The roles of the instance groups to update (`--instance-group-roles`).
@@ -169,7 +169,7 @@ pub(super) struct KopsPresetDefaults {
 const KOPS_CLI_FLAGS_SOURCE: &str = "kops cmd/kops/rolling-update_cluster.go";
 const KOPS_ROLLING_UPDATE_SPEC_SOURCE: &str = "kops pkg/instancegroups/settings.go";
 
-const DURATION_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(7 * 24 * 60) };
+const DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(7 * 24 * 60) };
 
 const fn cli_flag_setting(key: &'static str, kind: SettingKind, default: &'static str, about: &'static str) -> Setting {
     Setting { key, about, kind, default, unit: "", source: KOPS_CLI_FLAGS_SOURCE }
@@ -214,21 +214,21 @@ const INSTANCE_GROUPS_HELP: &str = "Comma-separated instance groups to update (-
 const INSTANCE_GROUP_ROLES_HELP: &str = "Update only instance groups with this role (--instance-group-roles).";
 
 /// Returns the definitions of all kOps settings, with a preset's defaults.
-pub(super) const fn kops_settings_for_preset(preset_defaults: &KopsPresetDefaults) -> [Setting; 17] {
+pub(super) const fn kops_settings_for_preset(defaults: &KopsPresetDefaults) -> [Setting; 17] {
     [
         START,
         cli_flag_setting(
             "control_plane_interval",
-            DURATION_KIND,
-            preset_defaults.control_plane_interval,
+            DURATION_SETTING_KIND,
+            defaults.control_plane_interval,
             CONTROL_PLANE_INTERVAL_HELP,
         ),
-        cli_flag_setting("node_interval", DURATION_KIND, preset_defaults.node_interval, NODE_INTERVAL_FLAG_HELP),
-        cli_flag_setting("post_drain_delay", DURATION_KIND, preset_defaults.post_drain_delay, POST_DRAIN_DELAY_HELP),
+        cli_flag_setting("node_interval", DURATION_SETTING_KIND, defaults.node_interval, NODE_INTERVAL_FLAG_HELP),
+        cli_flag_setting("post_drain_delay", DURATION_SETTING_KIND, defaults.post_drain_delay, POST_DRAIN_DELAY_HELP),
         cli_flag_setting(
             "validation_timeout",
-            DURATION_KIND,
-            preset_defaults.validation_timeout,
+            DURATION_SETTING_KIND,
+            defaults.validation_timeout,
             VALIDATION_TIMEOUT_HELP,
         ),
         Setting {
@@ -236,25 +236,20 @@ pub(super) const fn kops_settings_for_preset(preset_defaults: &KopsPresetDefault
             ..cli_flag_setting(
                 "validate_count",
                 SettingKind::Count { min: 0, max: 1000 },
-                preset_defaults.validate_count,
+                defaults.validate_count,
                 VALIDATE_COUNT_FLAG_HELP,
             )
         },
-        cli_flag_setting("drain_timeout", DURATION_KIND, preset_defaults.drain_timeout, DRAIN_TIMEOUT_HELP),
+        cli_flag_setting("drain_timeout", DURATION_SETTING_KIND, defaults.drain_timeout, DRAIN_TIMEOUT_HELP),
         cli_flag_setting("fail_on_drain_error", SettingKind::Bool, "true", FAIL_ON_DRAIN_ERROR_HELP),
         cli_flag_setting("fail_on_validate_error", SettingKind::Bool, "true", FAIL_ON_VALIDATE_ERROR_HELP),
         cli_flag_setting("cloudonly", SettingKind::Bool, "false", CLOUDONLY_FLAG_HELP),
         cli_flag_setting("force", SettingKind::Bool, "false", KOPS_FORCE_FLAG_HELP),
-        kops_spec_field_setting(
-            "max_surge",
-            SettingKind::IntOrPercent,
-            preset_defaults.max_surge,
-            MAX_SURGE_SETTING_HELP,
-        ),
+        kops_spec_field_setting("max_surge", SettingKind::IntOrPercent, defaults.max_surge, MAX_SURGE_SETTING_HELP),
         kops_spec_field_setting(
             "max_unavailable",
             SettingKind::IntOrPercent,
-            preset_defaults.max_unavailable,
+            defaults.max_unavailable,
             MAX_UNAVAILABLE_HELP,
         ),
         kops_spec_field_setting("drain_and_terminate", SettingKind::Bool, "true", DRAIN_AND_TERMINATE_HELP),
@@ -263,7 +258,7 @@ pub(super) const fn kops_settings_for_preset(preset_defaults: &KopsPresetDefault
             ..cli_flag_setting(
                 "deregister_control_plane",
                 SettingKind::Bool,
-                preset_defaults.deregister_control_plane,
+                defaults.deregister_control_plane,
                 DEREGISTER_CONTROL_PLANE_HELP,
             )
         },

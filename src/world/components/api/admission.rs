@@ -290,7 +290,7 @@ impl Api {
 
     /// If request `id` is an eviction, returns its pod and the webhooks that failed under `failurePolicy: Ignore`.
     /// Returns `None` for any other request, or if a failed webhook call rejects the eviction.
-    pub(crate) fn eviction_in_admission(&mut self, id: RequestId) -> Option<(PodId, Vec<WebhookId>)> {
+    pub(crate) fn evicted_pod_and_ignored_webhooks(&mut self, id: RequestId) -> Option<(PodId, Vec<WebhookId>)> {
         let pending =
             self.requests.get_mut(id).filter(|pending| pending.failed.iter().all(|call| call.failure_policy_ignore))?;
         let Change::Evict { pod, .. } = pending.change else { return None };

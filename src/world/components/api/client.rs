@@ -38,7 +38,7 @@ pub(super) const API_REQUEST_TIMEOUT: Span = Span::secs(60);
 pub(super) const API_OVERLOAD_RETRY_AFTER: Span = Span::secs(1);
 /// How long a kubelet or kube-proxy can be without a working API server before it is told that its writes fail. Shorter
 /// than the Lease renewal interval.
-pub(super) const API_UNREACHABLE_THRESHOLD: Span = Span::secs(5);
+pub(super) const API_OUTAGE_NOTICE_DELAY: Span = Span::secs(5);
 
 /// How a client reaches an API server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -112,7 +112,7 @@ struct RateLimitClass {
 }
 
 /// Id of the token bucket for API writes that have no client-side rate limit, such as Lease renewals.
-const UNLIMITED_REQUEST_CLASS_ID: u8 = 8;
+const UNLIMITED_RATE_LIMIT_CLASS_ID: u8 = 8;
 
 /// Returns how long a process of this version takes to detect that a connection has silently died.
 pub(super) fn dead_connection_timeout_of(version: Version) -> Span {
@@ -171,14 +171,15 @@ impl ApiClient {
     pub(super) fn set_rate_limit(&mut self, qps_and_burst: (u32, u32)) {
         self.qps_and_burst = qps_and_burst;
         let full = TokenBucket::new(qps_and_burst.0, qps_and_burst.1);
-        for class in self.rate_limit_classes.iter_mut().filter(|class| class.class_id != UNLIMITED_REQUEST_CLASS_ID) {
+        for class in self.rate_limit_classes.iter_mut().filter(|class| class.class_id != UNLIMITED_RATE_LIMIT_CLASS_ID)
+        {
             class.bucket = full;
         }
     }
 
     fn rate_limit_class_mut(&mut self, class_id: u8) -> &mut RateLimitClass {
         let place = self.rate_limit_classes.iter().position(|class| class.class_id == class_id).unwrap_or_else(|| {
-            let (qps, burst) = if class_id == UNLIMITED_REQUEST_CLASS_ID { (0, 0) } else { self.qps_and_burst };
+            let (qps, burst) = if class_id == UNLIMITED_RATE_LIMIT_CLASS_ID { (0, 0) } else { self.qps_and_burst };
             let bucket = TokenBucket::new(qps, burst);
             self.rate_limit_classes.reserve_exact(1);
             self.rate_limit_classes.push(RateLimitClass { class_id, bucket, last_arrival_at: Time::ZERO });
@@ -189,7 +190,7 @@ impl ApiClient {
 
     /// Takes rate-limit tokens for `change`, and returns when the request leaves the client and when it reaches the API
     /// server.
-    pub(super) fn reserve_send_and_arrival_times(
+    pub(super) fn rate_limited_send_and_arrival_times(
         &mut self,
         change: &Change,
         now: Time,
@@ -204,7 +205,7 @@ impl ApiClient {
             | Change::RegisterNode { .. }
             | Change::UnmountVolume { .. }
             | Change::Renew { .. }
-            | Change::Lease { .. } => (UNLIMITED_REQUEST_CLASS_ID, 1),
+            | Change::Lease { .. } => (UNLIMITED_RATE_LIMIT_CLASS_ID, 1),
             Change::NodeTaints { .. } | Change::DeleteNode { .. } => (1, 1),
             Change::CreatePod { .. } | Change::CreatePodAt { .. } | Change::DeletePod { .. } => (2, 1),
             Change::Endpoints { .. } => (3, 1),

@@ -2,7 +2,7 @@
 //! break.
 
 use super::client::{
-    API_DIAL_TIMEOUT, API_UNREACHABLE_THRESHOLD, ConnectionState, DeferredReconnect, Route, dead_connection_timeout_of,
+    API_DIAL_TIMEOUT, API_OUTAGE_NOTICE_DELAY, ConnectionState, DeferredReconnect, Route, dead_connection_timeout_of,
 };
 use super::{Api, ApiEvent, skew};
 use crate::base::{Span, Time, Version};
@@ -17,7 +17,7 @@ use crate::world::tables::watch::ClientKind;
 impl Api {
     /// Starts a client's process at `version` and connects it to an API server.
     pub fn client_starts(&mut self, client: ClientId, version: Version, ctx: &mut Ctx<'_>) {
-        self.count_deferred_reconnects(client, ctx);
+        self.count_skipped_reconnect_attempts(client, ctx);
         self.awaits(client, ctx);
         let api_client = &mut self.clients[client];
         api_client.apply_version(version);
@@ -28,7 +28,7 @@ impl Api {
         api_client.connection = ConnectionState::Disconnected;
         api_client.writes_failing_since = ctx.now;
         self.reconnect(client, ctx);
-        self.trace_client_access(client, ctx);
+        self.trace_client_write_access(client, ctx);
     }
 
     /// Sets up a client that is already running and connected at the start of a run.
@@ -38,12 +38,12 @@ impl Api {
             self.clients[client].connection = ConnectionState::Connected(master);
             self.clients[client].can_write = true;
         }
-        self.trace_client_access(client, ctx);
+        self.trace_client_write_access(client, ctx);
     }
 
     /// Emits a trace event if the client has become able or unable to write to the API. Upgrade tools are skipped,
     /// because they connect only on demand.
-    fn trace_client_access(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
+    fn trace_client_write_access(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         let api_client = &mut self.clients[client];
         let served = api_client.can_write && api_client.is_connected();
         if api_client.last_traced_can_write != served && !matches!(api_client.kind, ClientKind::Operator(_)) {
@@ -54,7 +54,7 @@ impl Api {
 
     /// Stops a client's process and closes its connection.
     pub fn client_stops(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
-        self.count_deferred_reconnects(client, ctx);
+        self.count_skipped_reconnect_attempts(client, ctx);
         self.awaits(client, ctx);
         let api_client = &mut self.clients[client];
         api_client.running = false;
@@ -85,7 +85,7 @@ impl Api {
 
     /// Connects the client to an API server. On failure, returns the error and how long the attempt took.
     pub(super) fn dial(&mut self, client: ClientId, ctx: &mut Ctx<'_>) -> Result<MasterId, (ApiError, Span)> {
-        self.count_deferred_reconnects(client, ctx);
+        self.count_skipped_reconnect_attempts(client, ctx);
         match self.pick_server(client, ctx) {
             Ok(master) => {
                 self.on_connected(client, master, ctx);
@@ -115,7 +115,7 @@ impl Api {
         {
             ctx.note(Fact::SkewBroken { master: server_id, server, client: client_version });
         }
-        self.update_client_access(client, ctx);
+        self.update_client_write_access(client, ctx);
         self.resume_watch(client, ctx);
     }
 
@@ -128,8 +128,8 @@ impl Api {
         let Err((_, dial_time)) = self.dial(client, ctx) else { return };
         let api_client = &mut self.clients[client];
         api_client.consecutive_dial_failures += 1;
-        if ctx.now.since(api_client.writes_failing_since) >= API_UNREACHABLE_THRESHOLD {
-            self.set_client_access(client, false, ctx);
+        if ctx.now.since(api_client.writes_failing_since) >= API_OUTAGE_NOTICE_DELAY {
+            self.set_client_write_access(client, false, ctx);
         }
         let next_attempt_at = ctx.now + self.sample_reconnect_delay(client, dial_time, ctx);
         let api_client = &mut self.clients[client];
@@ -154,7 +154,7 @@ impl Api {
     /// Counts the failed connection attempts so far of a client whose local API server is down. The attempts are
     /// counted afterwards, because they are not scheduled as events (see `DeferredReconnect`).
     #[inline]
-    pub(super) fn count_deferred_reconnects(&mut self, client: ClientId, ctx: &Ctx<'_>) {
+    pub(super) fn count_skipped_reconnect_attempts(&mut self, client: ClientId, ctx: &Ctx<'_>) {
         if let Some(deferred) =
             self.clients[client].deferred_reconnect.filter(|deferred| deferred.next_attempt_at < ctx.now)
         {
@@ -185,7 +185,7 @@ impl Api {
             if self.clients[client].route != Route::Local(server_id) {
                 continue;
             }
-            self.count_deferred_reconnects(client, ctx);
+            self.count_skipped_reconnect_attempts(client, ctx);
             let api_client = &mut self.clients[client];
             let (deferred, generation) = (api_client.deferred_reconnect.take(), api_client.generation);
             if let Some(deferred) = deferred.filter(|deferred| deferred.generation == generation && api_client.running)
@@ -206,7 +206,7 @@ impl Api {
 
     /// Moves every connected, load-balanced client to one API server. In a real cluster, repeated reconnections can
     /// cause this imbalance.
-    pub(crate) fn pin_clients_to(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+    pub(crate) fn move_balanced_clients_to_server(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
             let api_client = &self.clients[client];
             if api_client.route == Route::Balanced
@@ -239,7 +239,7 @@ impl Api {
         if !api_client.running {
             return;
         }
-        self.trace_client_access(client, ctx);
+        self.trace_client_write_access(client, ctx);
         if fail_in_flight {
             for request in self.requests.ids_matching(|pending| pending.client == client && pending.taken) {
                 self.fail_request(request, ApiError::Reset, ctx);
@@ -247,7 +247,7 @@ impl Api {
         }
         let api_client = &self.clients[client];
         if matches!(api_client.kind, ClientKind::Elected(..)) {
-            self.set_client_access(client, false, ctx);
+            self.set_client_write_access(client, false, ctx);
         }
         if self.clients[client].keeps_watch_open() {
             let (soon, generation) = (self.sample_network_delay(client, ctx), self.clients[client].generation);
@@ -285,8 +285,8 @@ impl Api {
         let (generation, silent) = (api_client.generation, ctx.now + dead_connection_timeout_of(api_client.version));
         let at = self.clients[client].failed_heartbeat_disconnect_at(ctx).map_or(silent, |at| at.min(silent));
         ctx.at(at, Event::Api(ApiEvent::FindsSilence { client, generation }));
-        self.set_client_access(client, false, ctx);
-        self.trace_client_access(client, ctx);
+        self.set_client_write_access(client, false, ctx);
+        self.trace_client_write_access(client, ctx);
     }
 
     /// Recovers a hung connection if the network path is restored before the client has given up on it.
@@ -302,7 +302,7 @@ impl Api {
     }
 
     /// Recomputes whether the API client's writes succeed, and notifies the client's component if that changed.
-    pub(super) fn update_client_access(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
+    pub(super) fn update_client_write_access(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         let api_client = &self.clients[client];
         let served = match api_client.connection {
             ConnectionState::Connected(master) => {
@@ -320,8 +320,8 @@ impl Api {
                 ctx.at(at, Event::Api(ApiEvent::FindsSilence { client, generation }));
             }
         }
-        self.set_client_access(client, served, ctx);
-        self.trace_client_access(client, ctx);
+        self.set_client_write_access(client, served, ctx);
+        self.trace_client_write_access(client, ctx);
     }
 
     pub(super) fn close_dead_connection(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
@@ -329,23 +329,23 @@ impl Api {
         self.close_connection(client, ctx);
     }
 
-    pub(super) fn update_clients_api_access(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+    pub(super) fn update_write_access_of_clients(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
             if self.clients[client].connection == ConnectionState::Connected(server_id) {
-                self.update_client_access(client, ctx);
+                self.update_client_write_access(client, ctx);
             }
         }
     }
 
     /// Notifies only the leader-elected clients of this API server whether their writes succeed. They notice an outage
     /// early because they renew their Lease every two seconds.
-    pub(super) fn update_leader_election_client_access(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+    pub(super) fn update_write_access_of_elected_clients(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
             let api_client = &self.clients[client];
             if api_client.connection == ConnectionState::Connected(server_id)
                 && matches!(api_client.kind, ClientKind::Elected(..))
             {
-                self.update_client_access(client, ctx);
+                self.update_client_write_access(client, ctx);
             }
         }
     }
@@ -363,7 +363,7 @@ impl Api {
             }
         }
         for master in self.servers.ids() {
-            self.check_lb_health(master, ctx);
+            self.update_lb_health_check_result(master, ctx);
         }
     }
 
@@ -387,7 +387,7 @@ impl Api {
         }
         for master in self.servers.ids() {
             if self.servers[master].node == node {
-                self.check_lb_health(master, ctx);
+                self.update_lb_health_check_result(master, ctx);
             }
         }
     }

@@ -59,9 +59,9 @@ impl Api {
         self.etcd_full = full;
         for master in self.servers.ids() {
             if full {
-                self.record_outage_start(master, ctx.now);
+                self.record_client_write_outage_start(master, ctx.now);
             }
-            self.update_clients_api_access(master, ctx);
+            self.update_write_access_of_clients(master, ctx);
         }
     }
 
@@ -85,7 +85,7 @@ impl Api {
         server.forced_unhealthy = false;
         match turns {
             Some(_) => self.toggle_flapping_health_check(master, self.servers[master].flap_generation, ctx),
-            None => self.check_lb_health(master, ctx),
+            None => self.update_lb_health_check_result(master, ctx),
         }
     }
 
@@ -95,6 +95,6 @@ impl Api {
         server.forced_unhealthy = !server.forced_unhealthy;
         let duration = if server.forced_unhealthy { fail } else { pass };
         ctx.after(duration, Event::Api(ApiEvent::Flaps { master: server_id, generation }));
-        self.check_lb_health(server_id, ctx);
+        self.update_lb_health_check_result(server_id, ctx);
     }
 }

@@ -246,7 +246,7 @@ impl Api {
             (backend.in_rotation, backend.passes_health_check) = (true, true);
         }
         self.assign_virtual_ip(ctx);
-        self.trace_availability(ctx);
+        self.trace_available_server_counts(ctx);
     }
 
     /// Handles a scheduled API event, ignoring it if it is stale. Watch deliveries (`ApiEvent::Delivers`) are the
@@ -267,19 +267,19 @@ impl Api {
                     self.close_dead_connection(client, ctx);
                 }
             }
-            ApiEvent::Listens { master, generation } if self.is_current_generation(master, generation) => {
+            ApiEvent::Listens { master, generation } if self.is_current_process(master, generation) => {
                 self.start_listening(master, ctx)
             }
-            ApiEvent::Readies { master, generation } if self.is_current_generation(master, generation) => {
+            ApiEvent::Readies { master, generation } if self.is_current_process(master, generation) => {
                 self.mark_server_ready(master, ctx)
             }
-            ApiEvent::StopsListening { master, generation } if self.is_current_generation(master, generation) => {
+            ApiEvent::StopsListening { master, generation } if self.is_current_process(master, generation) => {
                 self.close_listener(master, ctx);
             }
-            ApiEvent::Killed { master, generation } if self.is_current_generation(master, generation) => {
+            ApiEvent::Killed { master, generation } if self.is_current_process(master, generation) => {
                 self.exit_process(master, ctx)
             }
-            ApiEvent::Starts { master, generation } if self.is_current_generation(master, generation) => {
+            ApiEvent::Starts { master, generation } if self.is_current_process(master, generation) => {
                 let (node, version) = (self.servers[master].node, self.servers[master].version);
                 self.start(master, node, version, ctx);
             }
@@ -291,12 +291,12 @@ impl Api {
             ApiEvent::EtcdMissed { master, generation } => {
                 if self.servers[master].liveness_generation == generation {
                     self.servers[master].etcd_check_failing = true;
-                    self.check_lb_health(master, ctx);
+                    self.update_lb_health_check_result(master, ctx);
                 }
             }
             ApiEvent::StallNoticed { master, generation } => {
                 if self.servers[master].liveness_generation == generation {
-                    self.update_clients_api_access(master, ctx);
+                    self.update_write_access_of_clients(master, ctx);
                 }
             }
             ApiEvent::Deregistered { master, generation } => {
@@ -321,7 +321,7 @@ impl Api {
         }
     }
 
-    fn is_current_generation(&self, server_id: MasterId, generation: u32) -> bool {
+    fn is_current_process(&self, server_id: MasterId, generation: u32) -> bool {
         self.servers[server_id].generation == generation
     }
 
@@ -337,7 +337,7 @@ impl Api {
     }
 
     /// Emits a trace event if the number of API servers in rotation, or the number of those that respond, has changed.
-    fn trace_availability(&mut self, ctx: &mut Ctx<'_>) {
+    fn trace_available_server_counts(&mut self, ctx: &mut Ctx<'_>) {
         let (mut answering, mut in_rotation) = (0, 0);
         for master in self.possible_connection_targets(ctx).filter(|_| !ctx.net.api_cut) {
             answering += u32::from(self.is_responsive(master, ctx));
@@ -419,7 +419,7 @@ impl Api {
 
     /// Re-evaluates the load balancer's health check of an API server. If the result changed, schedules the time at
     /// which the target is marked healthy or unhealthy.
-    fn check_lb_health(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+    fn update_lb_health_check_result(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         let balancer = &ctx.spec.control_plane.load_balancer;
         let server = &self.servers[server_id];
         let reachable = ctx.net.reaches(server.node) && !ctx.net.api_cut;
@@ -437,11 +437,11 @@ impl Api {
             backend.health_generation += 1;
             let generation = backend.health_generation;
             if backend.in_rotation != passes {
-                let at = self.health_change_effective_at(server_id, reachable, ctx);
+                let at = self.lb_health_change_effective_at(server_id, reachable, ctx);
                 ctx.at(at, Event::Api(ApiEvent::Marked { master: server_id, generation, used: passes }));
             }
         }
-        self.trace_availability(ctx);
+        self.trace_available_server_counts(ctx);
     }
 
     fn set_in_lb_rotation(&mut self, server_id: MasterId, in_rotation: bool, ctx: &mut Ctx<'_>) {
@@ -454,7 +454,7 @@ impl Api {
             }
             BalancingPolicy::Random | BalancingPolicy::RoundRobin => {}
         }
-        self.trace_availability(ctx);
+        self.trace_available_server_counts(ctx);
     }
 
     /// Deregisters a control-plane node from the load balancer. New connections avoid it after the deregistration
@@ -471,7 +471,7 @@ impl Api {
         ctx.after(lag, Event::Api(ApiEvent::Deregistered { master, generation }));
     }
 
-    fn set_client_access(&mut self, client: ClientId, has_access: bool, ctx: &mut Ctx<'_>) {
+    fn set_client_write_access(&mut self, client: ClientId, has_access: bool, ctx: &mut Ctx<'_>) {
         if self.clients[client].can_write != has_access {
             self.clients[client].can_write = has_access;
             ctx.notify(Notice::Api(ApiNotice::ClientServed(client, has_access)));

@@ -66,7 +66,7 @@ pub struct Requests {
 
 /// Limit on the length of `Requests::recent_indexes`, per API request in flight. It stops one slow request from keeping
 /// an entry for every later request: the oldest entries move to `Requests::older_indexes`.
-const MAX_INDEXED_IDS_PER_PENDING_REQUEST: usize = 32;
+const MAX_RECENT_INDEXES_PER_PENDING_REQUEST: usize = 32;
 
 impl Requests {
     #[inline]
@@ -94,7 +94,7 @@ impl Requests {
         };
         self.in_flight_count -= 1;
         while self.recent_indexes.back() == Some(&None)
-            || self.recent_indexes.len() > self.in_flight_count * MAX_INDEXED_IDS_PER_PENDING_REQUEST
+            || self.recent_indexes.len() > self.in_flight_count * MAX_RECENT_INDEXES_PER_PENDING_REQUEST
         {
             if let Some(Some(long_lived)) = self.recent_indexes.pop_back() {
                 self.older_indexes.insert(self.next_id - 1 - self.recent_indexes.len() as u32, long_lived);
@@ -131,7 +131,7 @@ mod tests {
         let first = requests.add(pending.clone());
         assert!(requests.remove(first).is_some());
         let second = requests.add(pending.clone());
-        for _ in 0..2 * MAX_INDEXED_IDS_PER_PENDING_REQUEST {
+        for _ in 0..2 * MAX_RECENT_INDEXES_PER_PENDING_REQUEST {
             let brief = requests.add(pending.clone());
             requests.remove(brief);
         }

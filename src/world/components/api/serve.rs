@@ -1,6 +1,6 @@
 //! API request processing (accept, pass to etcd, respond), and the start and exit of API server processes.
 
-use super::client::{API_OVERLOAD_RETRY_AFTER, API_REQUEST_TIMEOUT, API_UNREACHABLE_THRESHOLD, ConnectionState};
+use super::client::{API_OUTAGE_NOTICE_DELAY, API_OVERLOAD_RETRY_AFTER, API_REQUEST_TIMEOUT, ConnectionState};
 use super::faults::is_allowed_when_etcd_full;
 use super::request::PendingRequest;
 use super::server::{
@@ -23,10 +23,10 @@ impl Api {
         if !self.clients[client].running {
             return;
         }
-        self.count_deferred_reconnects(client, ctx);
+        self.count_skipped_reconnect_attempts(client, ctx);
         self.clients[client].requests_sent += 1;
         let one_way = self.sample_network_delay(client, ctx);
-        let (departs, arrives) = self.clients[client].reserve_send_and_arrival_times(&change, ctx.now, one_way);
+        let (departs, arrives) = self.clients[client].rate_limited_send_and_arrival_times(&change, ctx.now, one_way);
         let (server, hung) = match self.clients[client].connection {
             ConnectionState::Connected(master) => (master, false),
             ConnectionState::Hung(master) => (master, true),
@@ -60,7 +60,7 @@ impl Api {
             return self.fail_request(id, ApiError::Reset, ctx);
         }
         let is_lease_renewal = matches!(pending.change, Change::Lease { .. } | Change::Renew { .. });
-        match server.check_concurrency(is_lease_renewal) {
+        match server.admit_queue_or_reject_request(is_lease_renewal) {
             ApiConcurrencyDecision::Admit => {}
             ApiConcurrencyDecision::Queue => return server.queued_requests.push_back(id),
             ApiConcurrencyDecision::Reject => {
@@ -233,15 +233,15 @@ impl Api {
             ctx.note(Fact::SkewBroken { master: server_id, server, client });
         }
         match self.servers[server_id].etcd_available {
-            true => self.schedule_server_readiness(server_id, ctx),
+            true => self.schedule_server_becoming_ready(server_id, ctx),
             false => self.schedule_liveness_restart(server_id, ctx),
         }
-        self.check_lb_health(server_id, ctx);
+        self.update_lb_health_check_result(server_id, ctx);
         self.resume_deferred_reconnects(server_id, ctx);
         ctx.notify(Notice::Api(ApiNotice::ServerChanged(server_id)));
     }
 
-    fn schedule_server_readiness(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+    fn schedule_server_becoming_ready(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         let wait = ctx.spec.control_plane.api_server.ready.sample(&mut self.server_startup_rng(server_id, 1, ctx));
         let generation = self.servers[server_id].generation;
         ctx.after(wait, Event::Api(ApiEvent::Readies { master: server_id, generation }));
@@ -252,7 +252,7 @@ impl Api {
             self.servers[server_id].stage = ApiServerStage::Ready;
             ctx.note(Fact::ServerReady { master: server_id });
             ctx.notify(Notice::Api(ApiNotice::ServerChanged(server_id)));
-            self.check_lb_health(server_id, ctx);
+            self.update_lb_health_check_result(server_id, ctx);
         }
     }
 
@@ -271,7 +271,7 @@ impl Api {
                 ctx.note(Fact::ServerStopping { master });
                 ctx.after(ctx.spec.control_plane.api_server.grace, Event::Api(ApiEvent::Killed { master, generation }));
                 self.schedule_listener_close(master, ctx);
-                self.check_lb_health(master, ctx);
+                self.update_lb_health_check_result(master, ctx);
                 ctx.notify(Notice::Api(ApiNotice::ServerChanged(master)));
             }
         }
@@ -311,7 +311,7 @@ impl Api {
         {
             self.fail_request(request, ApiError::Reset, ctx);
         }
-        self.check_lb_health(server_id, ctx);
+        self.update_lb_health_check_result(server_id, ctx);
         ctx.notify(Notice::Api(ApiNotice::ServerChanged(server_id)));
     }
 
@@ -329,18 +329,18 @@ impl Api {
             server.etcd_check_failing = false;
             self.refill_watch_caches(master, ctx);
             if self.servers[master].stage == ApiServerStage::Listening {
-                self.schedule_server_readiness(master, ctx);
+                self.schedule_server_becoming_ready(master, ctx);
             }
-            self.update_clients_api_access(master, ctx);
+            self.update_write_access_of_clients(master, ctx);
         } else {
             ctx.after(ETCD_CHECK_TIMEOUT, Event::Api(ApiEvent::EtcdMissed { master, generation }));
-            ctx.after(API_UNREACHABLE_THRESHOLD, Event::Api(ApiEvent::StallNoticed { master, generation }));
+            ctx.after(API_OUTAGE_NOTICE_DELAY, Event::Api(ApiEvent::StallNoticed { master, generation }));
             self.schedule_liveness_restart(master, ctx);
-            self.record_outage_start(master, ctx.now);
-            self.update_leader_election_client_access(master, ctx);
+            self.record_client_write_outage_start(master, ctx.now);
+            self.update_write_access_of_elected_clients(master, ctx);
         }
-        self.reschedule_endpoint_removal(master, ctx);
-        self.check_lb_health(master, ctx);
+        self.reschedule_kubernetes_service_removal(master, ctx);
+        self.update_lb_health_check_result(master, ctx);
     }
 
     /// Schedules the restart of an API server that has no etcd. A ready server is killed by its liveness probe, and one
@@ -362,7 +362,7 @@ impl Api {
 
     /// Records `now` as the time at which writes began to fail for this API server's clients. Most clients are not
     /// notified of a short outage.
-    pub(super) fn record_outage_start(&mut self, server_id: MasterId, now: Time) {
+    pub(super) fn record_client_write_outage_start(&mut self, server_id: MasterId, now: Time) {
         for client in self.clients.iter_mut() {
             if client.connection == ConnectionState::Connected(server_id) && client.can_write {
                 client.writes_failing_since = now;

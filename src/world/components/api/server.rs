@@ -137,7 +137,7 @@ impl ApiServerState {
 
     /// Decides whether a new request is processed, queued or rejected. Under API Priority and Fairness, Lease renewals
     /// (`is_lease_renewal`) have their own seats. Source: KEP-1040, priority levels leader-election and node-high.
-    pub(super) fn check_concurrency(&self, is_lease_renewal: bool) -> ApiConcurrencyDecision {
+    pub(super) fn admit_queue_or_reject_request(&self, is_lease_renewal: bool) -> ApiConcurrencyDecision {
         if self.in_flight < MAX_INFLIGHT_WRITES {
             return ApiConcurrencyDecision::Admit;
         }

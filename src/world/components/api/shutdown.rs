@@ -32,10 +32,10 @@ const MIN_API_SERVER_EXIT_TIME: Span = Span::millis(1300);
 const SHUTDOWN_CONNECTION_POLL_INTERVAL: Span = Span::millis(500);
 /// Maximum time for an API server with a working etcd to remove itself from the `kubernetes` Service.
 /// Source: rollproof, measured on 1.36.2 API servers, which all refused connections after this time.
-const MAX_API_ENDPOINT_REMOVAL_TIME: Span = Span::millis(100);
+const MAX_KUBERNETES_SERVICE_REMOVAL_TIME: Span = Span::millis(100);
 /// How long an API server without etcd tries to remove itself from the `kubernetes` Service. Source:
 /// `kubernetesservice/controller.go`, twice the EndpointInterval of `pkg/controlplane/instance.go`.
-const API_SERVICE_ENDPOINT_REMOVAL_TIMEOUT: Span = Span::secs(20);
+const KUBERNETES_SERVICE_REMOVAL_TIMEOUT: Span = Span::secs(20);
 /// Maximum time that a terminating API server waits for open watches.
 /// Source: `secure_serving.go` RunServer, the shutdown timeout.
 const WATCH_SHUTDOWN_TIMEOUT: Span = Span::secs(60);
@@ -50,8 +50,8 @@ impl Api {
         server.shutdown_deadlines.endpoint_removed_at =
             match (Behaviour::of(server.version).deregisters_first, server.etcd_available) {
                 (false, _) => ctx.now,
-                (true, true) => ctx.now + server.sample_endpoint_removal_time(ctx),
-                (true, false) => ctx.now + API_SERVICE_ENDPOINT_REMOVAL_TIMEOUT,
+                (true, true) => ctx.now + server.sample_kubernetes_service_removal_time(ctx),
+                (true, false) => ctx.now + KUBERNETES_SERVICE_REMOVAL_TIMEOUT,
             };
         let (closes_at, generation) = (server.shutdown_deadlines.listener_closes_at(), server.generation);
         ctx.at(closes_at, Event::Api(ApiEvent::StopsListening { master: server_id, generation }));
@@ -59,16 +59,17 @@ impl Api {
 
     /// Recomputes when a terminating API server leaves the `kubernetes` Service, after its etcd became available or
     /// unavailable.
-    pub(super) fn reschedule_endpoint_removal(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+    pub(super) fn reschedule_kubernetes_service_removal(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         let server = &mut self.servers[server_id];
         if server.stage != ApiServerStage::ShutdownDelay || server.shutdown_deadlines.endpoint_removed_at <= ctx.now {
             return;
         }
         server.shutdown_deadlines.endpoint_removed_at = match server.etcd_available {
-            true => {
-                server.shutdown_deadlines.endpoint_removed_at.min(ctx.now + server.sample_endpoint_removal_time(ctx))
-            }
-            false => ctx.now + API_SERVICE_ENDPOINT_REMOVAL_TIMEOUT,
+            true => server
+                .shutdown_deadlines
+                .endpoint_removed_at
+                .min(ctx.now + server.sample_kubernetes_service_removal_time(ctx)),
+            false => ctx.now + KUBERNETES_SERVICE_REMOVAL_TIMEOUT,
         };
         let (closes_at, generation) = (server.shutdown_deadlines.listener_closes_at(), server.generation);
         ctx.at(closes_at, Event::Api(ApiEvent::StopsListening { master: server_id, generation }));
@@ -82,7 +83,7 @@ impl Api {
             return;
         }
         server.stage = ApiServerStage::Draining;
-        self.check_lb_health(server_id, ctx);
+        self.update_lb_health_check_result(server_id, ctx);
         ctx.notify(Notice::Api(ApiNotice::ServerChanged(server_id)));
         self.disconnect_clients(server_id, ctx);
         self.exit_if_drained(server_id, ctx);
@@ -108,7 +109,7 @@ impl Api {
                     if self.clients[client].can_write {
                         self.clients[client].writes_failing_since = ctx.now;
                     }
-                    self.update_client_access(client, ctx);
+                    self.update_client_write_access(client, ctx);
                 }
             }
         }
@@ -119,7 +120,7 @@ impl Api {
     /// Moves load-balanced clients off a deregistered API server of a managed control plane, before its etcd member is
     /// removed. The simulation runs both on one machine, but a cloud provider retires an API server without first
     /// cutting it off from etcd. This is an estimate: providers do not document the procedure.
-    pub(crate) fn retire_managed_replica(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+    pub(crate) fn move_clients_off_retired_server(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         if !ctx.spec.control_plane.managed || self.load_balancer.backends[server_id].registered {
             return;
         }
@@ -201,8 +202,9 @@ impl Api {
 }
 
 impl ApiServerState {
-    fn sample_endpoint_removal_time(&self, ctx: &Ctx<'_>) -> Span {
-        ctx.draw(Purpose::Deregistration, self.name, u64::from(self.starts)).span_below(MAX_API_ENDPOINT_REMOVAL_TIME)
+    fn sample_kubernetes_service_removal_time(&self, ctx: &Ctx<'_>) -> Span {
+        ctx.draw(Purpose::Deregistration, self.name, u64::from(self.starts))
+            .span_below(MAX_KUBERNETES_SERVICE_REMOVAL_TIME)
     }
 }
 

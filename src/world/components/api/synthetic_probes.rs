@@ -47,7 +47,7 @@ impl Api {
         if !server.is_running() {
             return Err(ApiError::Reset);
         }
-        if server.check_concurrency(false) == ApiConcurrencyDecision::Reject {
+        if server.admit_queue_or_reject_request(false) == ApiConcurrencyDecision::Reject {
             return Err(ApiError::TooManyRequests);
         }
         if self.etcd_full {

@@ -24,13 +24,13 @@ impl Api {
     pub fn resigns(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
         if let BalancingPolicy::Held { .. } = ctx.spec.control_plane.load_balancer.balance {
             self.load_balancer.backends[master].released_virtual_ip = true;
-            self.check_lb_health(master, ctx);
+            self.update_lb_health_check_result(master, ctx);
         }
     }
 
     /// Returns when the load balancer starts or stops sending new connections to an API server whose health check
     /// result has just changed.
-    pub(super) fn health_change_effective_at(&self, server_id: MasterId, reachable: bool, ctx: &Ctx<'_>) -> Time {
+    pub(super) fn lb_health_change_effective_at(&self, server_id: MasterId, reachable: bool, ctx: &Ctx<'_>) -> Time {
         let (balancer, backend) = (&ctx.spec.control_plane.load_balancer, self.load_balancer.backends[server_id]);
         let name = Name::new("api-balancer").part(server_id.index() as u64);
         let mut draw = ctx.draw(Purpose::Balancer, name, u64::from(backend.health_generation));
@@ -95,6 +95,6 @@ mod tests {
         let now = world.now();
         let mut api = world.api.clone();
         api.load_balancer.backends[MasterId(0)].passes_health_check = false;
-        assert_eq!(api.health_change_effective_at(MasterId(0), false, &world.ctx()), now + Span::secs(50));
+        assert_eq!(api.lb_health_change_effective_at(MasterId(0), false, &world.ctx()), now + Span::secs(50));
     }
 }

@@ -19,7 +19,7 @@ const ETCD_WATCH_MAX_LEADERLESS_TIMEOUTS: u64 = 3;
 /// Interval between a watch cache's attempts to relist from etcd. Source: `cacher.go` NewCacherFromConfig.
 const WATCH_CACHE_RELIST_PERIOD: Span = Span::secs(1);
 /// `Retry-After` value with which an API server rejects watches while its cache is initializing. Source: KEP-4568.
-const WATCH_RETRY_AFTER: Span = Span::secs(1);
+const REJECTED_WATCH_RETRY_AFTER: Span = Span::secs(1);
 
 impl Api {
     /// Records that this API server's etcd member is running but has no leader.
@@ -46,6 +46,6 @@ impl Api {
         }
         let refused = Behaviour::of(server.version).refuses_until_cached;
         let mut draw = ctx.draw(Purpose::CacheSync, api_client.name, u64::from(server.liveness_generation));
-        server.watch_caches_ready_at + if refused { draw.span_below(WATCH_RETRY_AFTER) } else { Span::ZERO }
+        server.watch_caches_ready_at + if refused { draw.span_below(REJECTED_WATCH_RETRY_AFTER) } else { Span::ZERO }
     }
 }

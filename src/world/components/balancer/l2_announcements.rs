@@ -92,7 +92,7 @@ impl L2AnnouncementState {
 
     /// Elects the node that first announces each layer 2 address. Under the Local traffic policy, nodes with a local
     /// endpoint are preferred, because the Services work before the upgrade.
-    pub(super) fn elect_initial_holders(&mut self, ctx: &Ctx<'_>) {
+    pub(super) fn elect_initial_announcing_nodes(&mut self, ctx: &Ctx<'_>) {
         self.nodes.iter_mut().for_each(|node| node.pod_network_ready_at = Time::ZERO);
         for (app, address) in self.addresses.clone() {
             let works = |node: NodeId| !has_local_traffic_policy(app, ctx) || has_endpoint_on(node, app, ctx);

@@ -152,14 +152,14 @@ impl Balancers {
         let behaviour = Behaviour::of(version);
         self.service_controller = Some((behaviour, client));
         if let Some(announced) = self.l2_announcements_mut() {
-            announced.elect_initial_holders(ctx);
+            announced.elect_initial_announcing_nodes(ctx);
         }
         let nodes = self.nodes.sync(&behaviour, ctx);
         for &app in self.apps_with_balancer.iter() {
             let (Some(spec), Some(balancer)) = (&ctx.spec.apps[app].balancer, &mut self.apps[app]) else { continue };
             let wanted = if spec.to_pods { balancer.sync_pods(app, spec, ctx) } else { nodes.clone() };
             for change in wanted {
-                let mut backend = new_backend(&change, app, spec, ctx);
+                let mut backend = new_lb_target_state(&change, app, spec, ctx);
                 let passes = passes_health_check(change.target, app, spec, ctx);
                 (backend.should_register, backend.passes_health_check, backend.will_be_in_service) =
                     (true, passes, passes);
@@ -231,12 +231,13 @@ impl Balancers {
             }
             BalancerEvent::Settles { app, target, generation } => {
                 self.complete_registration(app, target, ctx);
-                if self.backend(app, target).is_some_and(|backend| backend.generation == generation) {
+                if self.target_state(app, target).is_some_and(|backend| backend.generation == generation) {
                     self.apply_target_health_change(app, target, ctx);
                 }
             }
             BalancerEvent::Severs { app, target, generation } => {
-                if let Some(backend) = self.backend(app, target).filter(|backend| backend.generation == generation) {
+                if let Some(backend) = self.target_state(app, target).filter(|backend| backend.generation == generation)
+                {
                     ctx.notify(Notice::Severed(app, backend.target));
                 }
             }
@@ -244,7 +245,7 @@ impl Balancers {
         }
     }
 
-    fn backend(&self, app: AppId, target_index: u32) -> Option<&LbTargetState> {
+    fn target_state(&self, app: AppId, target_index: u32) -> Option<&LbTargetState> {
         self.apps[app].as_ref()?.group.backends.get(target_index as usize)
     }
 
@@ -258,7 +259,7 @@ impl Balancers {
         let is_due = |backend: &LbTargetState| {
             backend.should_register && !backend.is_registered() && backend.registered_at <= ctx.now
         };
-        if self.backend(app, target_index).is_some_and(is_due)
+        if self.target_state(app, target_index).is_some_and(is_due)
             && let Some(group) = self.target_group_mut(app)
         {
             group.set_registered(target_index, true);
@@ -290,7 +291,7 @@ impl Balancers {
     /// Opens a pod's readiness gate once the pod is a healthy target.
     /// Source: aws-load-balancer-controller `docs/deploy/pod_readiness_gate.md`.
     fn poll_readiness_gate(&self, app: AppId, target_index: u32, ctx: &mut Ctx<'_>) {
-        let Some(backend) = self.backend(app, target_index) else { return };
+        let Some(backend) = self.target_state(app, target_index) else { return };
         let LbTarget::Pod(pod) = backend.target else { return };
         let object = ctx.store.pods().now(pod);
         if object.gone || object.deleting.is_some() || object.phase != Phase::Gated {
@@ -311,7 +312,7 @@ impl Balancers {
         let pods = spec.to_pods.then(|| balancer.sync_pods(app, spec, ctx));
         for change in pods.as_deref().unwrap_or(node_changes) {
             if change.index as usize == balancer.group.backends.len() {
-                balancer.group.backends.push(new_backend(change, app, spec, ctx));
+                balancer.group.backends.push(new_lb_target_state(change, app, spec, ctx));
             }
             set_lb_target_registration(&mut balancer.group, app, change.index, change.should_register, ctx);
         }
@@ -381,7 +382,7 @@ impl Balancers {
             backend.should_register
                 && backend.passes_health_check != passes_health_check(backend.target, app, spec, ctx)
         };
-        if !self.backend(app, target_index).is_some_and(has_changed) {
+        if !self.target_state(app, target_index).is_some_and(has_changed) {
             return;
         }
         let Some(group) = self.target_group_mut(app) else { return };
@@ -433,7 +434,12 @@ fn lb_targets_are_nodes(app: &AppSpec) -> bool {
     app.balancer.as_ref().is_some_and(|spec| !spec.to_pods)
 }
 
-fn new_backend(change: &LbTargetChange, app: AppId, spec: &ServiceBalancerSpec, ctx: &Ctx<'_>) -> LbTargetState {
+fn new_lb_target_state(
+    change: &LbTargetChange,
+    app: AppId,
+    spec: &ServiceBalancerSpec,
+    ctx: &Ctx<'_>,
+) -> LbTargetState {
     let name = change.name.with(Name::new("target").part(app.index() as u64));
     LbTargetState::new(change.target, name, Time::ZERO + ctx.draw(Purpose::Phase, name, 1).span_below(spec.interval))
 }

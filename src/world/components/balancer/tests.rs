@@ -10,18 +10,18 @@ const TEST_WORKLOAD_ID: AppId = AppId(0);
 const TEST_KUBERNETES_VERSION: Version = Version::new(1, 33, 4);
 
 /// Test harness: the load balancer of one workload, without the rest of the cluster.
-struct Harness {
+struct LoadBalancerHarness {
     fake: FakeCluster,
     balancers: Balancers,
 }
 
-impl Harness {
+impl LoadBalancerHarness {
     /// Creates `nodes` nodes, with a ready pod on the first.
-    fn new(policy: ExternalPolicy, nodes: u32) -> Harness {
-        Harness::with_lb_fail_open(policy, nodes, false)
+    fn new(policy: ExternalPolicy, nodes: u32) -> LoadBalancerHarness {
+        LoadBalancerHarness::with_lb_fail_open(policy, nodes, false)
     }
     /// Creates `nodes` nodes, with a ready pod on the first, behind a load balancer that fails open if `fail_open`.
-    fn with_lb_fail_open(policy: ExternalPolicy, nodes: u32, fail_open: bool) -> Harness {
+    fn with_lb_fail_open(policy: ExternalPolicy, nodes: u32, fail_open: bool) -> LoadBalancerHarness {
         let mut spec = small_spec();
         spec.apps[TEST_WORKLOAD_ID].balancer = Some(ServiceBalancerSpec {
             policy,
@@ -43,7 +43,7 @@ impl Harness {
         });
         let mut fake = FakeCluster::new(spec, 1);
         let balancers = Balancers::new(&fake.ctx());
-        let mut scene = Harness { fake, balancers };
+        let mut scene = LoadBalancerHarness { fake, balancers };
         let all: Vec<NodeId> = (0..nodes).map(|_| scene.add_node()).collect();
         scene.add_pod(all[0]);
         all.iter().for_each(|node| scene.fake.proxy_rules.set(*node, scene.fake.store.revision()));
@@ -90,14 +90,14 @@ impl Harness {
 // Source: kubernetes pkg/proxy/healthcheck/service_health.go. A node without a local endpoint answers 503.
 #[test]
 fn nodes_without_a_pod_get_no_lb_traffic_under_the_local_traffic_policy() {
-    let nodes = |policy| Harness::new(policy, 3).balancers.used(TEST_WORKLOAD_ID);
+    let nodes = |policy| LoadBalancerHarness::new(policy, 3).balancers.used(TEST_WORKLOAD_ID);
     assert_eq!(nodes(ExternalPolicy::Local), [LbTarget::Node(NodeId(0))]);
     assert_eq!(nodes(ExternalPolicy::Cluster).len(), 3);
 }
 
 #[test]
 fn a_node_enters_service_after_its_health_checks_once_it_has_a_ready_pod() {
-    let mut scene = Harness::new(ExternalPolicy::Local, 2);
+    let mut scene = LoadBalancerHarness::new(ExternalPolicy::Local, 2);
     scene.add_pod(NodeId(1));
     scene.sync_proxy_rules(NodeId(1));
     let at = scene.run_until_active(NodeId(1)).expect("the node enters service");
@@ -108,7 +108,7 @@ fn a_node_enters_service_after_its_health_checks_once_it_has_a_ready_pod() {
 #[test]
 fn without_a_healthy_target_only_a_fail_open_load_balancer_uses_all_targets() {
     for (fail_open, left) in [(true, 2), (false, 0)] {
-        let mut scene = Harness::with_lb_fail_open(ExternalPolicy::Local, 2, fail_open);
+        let mut scene = LoadBalancerHarness::with_lb_fail_open(ExternalPolicy::Local, 2, fail_open);
         let pod = PodId(0);
         scene.apply_to_store(&Change::Endpoints { app: TEST_WORKLOAD_ID, pods: vec![(pod, Endpoint::Absent)] });
         scene.sync_proxy_rules(NodeId(0));
@@ -119,7 +119,7 @@ fn without_a_healthy_target_only_a_fail_open_load_balancer_uses_all_targets() {
 
 #[test]
 fn a_fail_open_load_balancer_uses_an_unhealthy_target_only_once_it_is_registered() {
-    let mut scene = Harness::with_lb_fail_open(ExternalPolicy::Local, 1, true);
+    let mut scene = LoadBalancerHarness::with_lb_fail_open(ExternalPolicy::Local, 1, true);
     scene.apply_to_store(&Change::Endpoints { app: TEST_WORKLOAD_ID, pods: vec![(PodId(0), Endpoint::Absent)] });
     scene.sync_proxy_rules(NodeId(0));
     let node = scene.add_node();
@@ -129,7 +129,7 @@ fn a_fail_open_load_balancer_uses_an_unhealthy_target_only_once_it_is_registered
 
 #[test]
 fn health_checks_that_pass_early_do_not_shorten_target_registration() {
-    let mut scene = Harness::new(ExternalPolicy::Cluster, 1);
+    let mut scene = LoadBalancerHarness::new(ExternalPolicy::Cluster, 1);
     let node = scene.add_node();
     scene.balancers.step(BalancerEvent::SyncsNodes, &mut scene.fake.ctx());
     scene.fake.now = Time::ZERO + Span::secs(3);

@@ -105,7 +105,7 @@ impl Cloud {
     }
 
     /// An instance's stable name and boot sequence number. `None` if its boot is hanging or it does not exist.
-    pub(crate) fn current_boot_id(&self, node: NodeId) -> Option<(Name, u32)> {
+    pub(crate) fn instance_name_and_boot_number(&self, node: NodeId) -> Option<(Name, u32)> {
         let boots = self.boot_counts.get(node).filter(|_| !self.health.boot_hang_faults.contains(&(node, true)))?;
         Some((self.names[node], *boots))
     }

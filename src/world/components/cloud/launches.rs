@@ -84,7 +84,7 @@ impl Cloud {
         };
         let zone = match request {
             LaunchRequest::Replace(node) => self.instances[node].zone,
-            LaunchRequest::ScaleUp(pool, slot) => ctx.store.layout().zone_at_position(ctx.spec, pool, slot),
+            LaunchRequest::ScaleUp(pool, slot) => ctx.store.layout().zone_for_node_group_index(ctx.spec, pool, slot),
         };
         if let Some(at) = self.launches.cancelled_requests.iter().position(|other| *other == request) {
             self.launches.cancelled_requests.remove(at);

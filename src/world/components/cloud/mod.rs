@@ -142,8 +142,8 @@ impl Cloud {
     }
 
     /// Every instance, past or present, whose ordinal within its own node group is `slot`.
-    fn instances_in_group_slot(&self, slot: u32) -> impl Iterator<Item = &Instance> {
-        self.instance_index.instances_in_slot(slot).map(|node| &self.instances[node])
+    fn instances_at_node_group_position(&self, slot: u32) -> impl Iterator<Item = &Instance> {
+        self.instance_index.instances_with_node_group_index(slot).map(|node| &self.instances[node])
     }
 
     /// A counter that changes whenever a node group gains or loses an instance.
@@ -188,7 +188,7 @@ impl Cloud {
     pub fn successor(&self, node: NodeId) -> (Instance, u32) {
         let old = &self.instances[node];
         let same_place = |other: &&Instance| other.pool == old.pool && other.master == old.master;
-        let incarnation = self.instances_in_group_slot(old.slot).filter(same_place).count() as u32;
+        let incarnation = self.instances_at_node_group_position(old.slot).filter(same_place).count() as u32;
         let version = old.pool.map_or(self.control_plane_template, |pool| self.pool_templates[pool]);
         // Replacements are labelled `LABEL.N`. Strip that suffix only if the old instance is itself a replacement,
         // because a real node name may contain dots too.
@@ -201,7 +201,8 @@ impl Cloud {
     /// Describes an additional instance at `slot` of a node pool, from the pool's current template. Also returns how
     /// many instances have held that position before.
     pub fn grown(&self, pool: PoolId, slot: u32, group: &str) -> (Instance, u32) {
-        let incarnation = self.instances_in_group_slot(slot).filter(|other| other.pool == Some(pool)).count() as u32;
+        let incarnation =
+            self.instances_at_node_group_position(slot).filter(|other| other.pool == Some(pool)).count() as u32;
         let first = format!("{group}-{}", slot + 1);
         let label = if incarnation == 0 { first } else { format!("{first}.{incarnation}") };
         let version = self.pool_templates[pool];

@@ -25,7 +25,7 @@ const SCALE_DOWN_STABILIZATION_WINDOW: Span = Span::mins(5);
 const METRICS_SERVER_RESOLUTION: Span = Span::secs(15);
 /// Scale-up limit per sync, as (pods to add, factor to multiply by). The larger result applies.
 /// Source: `autoscaling/v2` `defaults.go` scaleUp policies.
-const HPA_SCALE_UP_MAX_PODS_AND_FACTOR: (u32, u32) = (4, 2);
+const HPA_SCALE_UP_LIMIT_PODS_AND_FACTOR: (u32, u32) = (4, 2);
 
 #[derive(Clone, Debug)]
 struct HpaState {
@@ -156,7 +156,8 @@ impl HpaController {
             return;
         }
         let desired = load.desired_replicas(current, hpa.target.micros());
-        let limit = (current + HPA_SCALE_UP_MAX_PODS_AND_FACTOR.0).max(current * HPA_SCALE_UP_MAX_PODS_AND_FACTOR.1);
+        let limit =
+            (current + HPA_SCALE_UP_LIMIT_PODS_AND_FACTOR.0).max(current * HPA_SCALE_UP_LIMIT_PODS_AND_FACTOR.1);
         let (stabilized, held_until) = self.scalers[index].stabilize_recommendation(desired, ctx.now);
         let next = if desired > current { desired.min(limit) } else { stabilized.min(current) }.clamp(hpa.min, hpa.max);
         if let Some(until) = held_until {

@@ -92,7 +92,7 @@ pub(super) fn desired_endpoint(pod: &PodObject) -> Endpoint {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct WorkloadCounts {
+pub(super) struct WorkloadPodTotals {
     /// Number of existing pods, including terminating ones.
     pub(super) total: u32,
     /// Number of pods that are Ready and not being deleted.
@@ -111,7 +111,7 @@ pub(super) struct ReplicaSetPodCounts {
 #[derive(Clone, Debug)]
 pub(super) struct PodCache {
     pod_summaries: IdVec<PodId, PackedPodSummary>,
-    counts_by_workload: IdVec<AppId, WorkloadCounts>,
+    counts_by_workload: IdVec<AppId, WorkloadPodTotals>,
     counts_by_replica_set: IdVec<SetId, ReplicaSetPodCounts>,
 }
 
@@ -119,11 +119,11 @@ impl PodCache {
     pub(super) fn new(apps: usize) -> PodCache {
         PodCache {
             pod_summaries: IdVec::new(),
-            counts_by_workload: (0..apps).map(|_| WorkloadCounts::default()).collect(),
+            counts_by_workload: (0..apps).map(|_| WorkloadPodTotals::default()).collect(),
             counts_by_replica_set: IdVec::new(),
         }
     }
-    pub(super) fn workload_counts(&self, app: AppId) -> WorkloadCounts {
+    pub(super) fn workload_counts(&self, app: AppId) -> WorkloadPodTotals {
         self.counts_by_workload[app]
     }
     pub(super) fn replica_set_counts(&self, set: SetId) -> ReplicaSetPodCounts {

@@ -170,7 +170,8 @@ impl DaemonSetState {
         let mut creations_left = MAX_POD_WRITES_PER_SYNC;
         while let Some(node) = self.dirty_nodes.pop_first() {
             // A drain evicts the per-node pods of some operators. Such a pod is recreated only after an uncordon.
-            let stays_drained = |object: &NodeObject| object.unschedulable && ctx.store.drains_evict_daemon_set(app);
+            let stays_drained =
+                |object: &NodeObject| object.unschedulable && ctx.store.is_daemon_set_evicted_by_drain(app);
             if manager.cached_node(node, ctx).is_none_or(stays_drained)
                 || !ctx.store.node_allows_workload(ctx.spec, app, node, manager.instances[node].pool)
             {
@@ -273,14 +274,14 @@ impl DaemonRolloutSnapshot {
         }
     }
 
-    fn resolve_limit_against_node_count(&self, limit: IntOrPercent) -> usize {
+    fn int_or_percent_of_nodes(&self, limit: IntOrPercent) -> usize {
         limit.of_rounding_up(self.nodes.len() as u32) as usize
     }
 
     /// Rolling update without `maxSurge`: returns all unavailable old pods for deletion, plus as many available ones as
     /// `maxUnavailable` allows.
     fn old_pods_to_delete(&self, app: AppId, ctx: &Ctx<'_>) -> Vec<PodId> {
-        let limit = self.resolve_limit_against_node_count(ctx.spec.apps[app].rollout.max_unavailable);
+        let limit = self.int_or_percent_of_nodes(ctx.spec.apps[app].rollout.max_unavailable);
         let (mut unavailable, mut broken, mut candidates) = (0, Vec::new(), Vec::new());
         for (_, pair) in &self.nodes {
             match (pair.old, pair.new) {
@@ -309,7 +310,7 @@ impl DaemonRolloutSnapshot {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) -> Vec<PodId> {
-        let limit = self.resolve_limit_against_node_count(ctx.spec.apps[app].rollout.max_surge);
+        let limit = self.int_or_percent_of_nodes(ctx.spec.apps[app].rollout.max_surge);
         let (mut surging, mut creates, mut candidates, mut deletes) = (0, Vec::new(), Vec::new(), Vec::new());
         for (node, pair) in &self.nodes {
             match (pair.old, pair.new) {

@@ -126,7 +126,7 @@ impl DeploymentController {
         }
         let (surge, unavailable) =
             rolling::resolve_surge_and_unavailable(&ctx.spec.apps[app].rollout, deployment.replicas);
-        if let Some(targets) = self.proportional_sizes(app, &deployment, &ctx.spec.apps[app].rollout) {
+        if let Some(targets) = self.proportional_replica_set_sizes(app, &deployment, &ctx.spec.apps[app].rollout) {
             return scale_replica_sets(key, &deployment.replica_sets, &targets, queue, manager, ctx);
         }
         let (mut new, mut old_sets, mut old_counts) = (None, Vec::new(), Vec::new());
@@ -150,7 +150,7 @@ impl DeploymentController {
 
     /// Returns the proportionally scaled size of each ReplicaSet if `spec.replicas` changed while several are active,
     /// and `None` otherwise.
-    fn proportional_sizes(
+    fn proportional_replica_set_sizes(
         &mut self,
         app: AppId,
         deployment: &ObservedDeployment,

@@ -25,7 +25,7 @@ use crate::world::spec::{RolloutKind, WorkloadKind};
 use crate::world::store::{ApiError, Change, Component, ModifiedObject, Revision};
 
 /// The longest period of any controller's timer. The timers' random start offset is below this value.
-const MAX_CONTROLLER_TIMER_PERIOD: Span = Span::secs(20);
+const LONGEST_CONTROLLER_LOOP_PERIOD: Span = Span::secs(20);
 
 #[derive(Clone, Debug)]
 pub(super) struct ControllerManager {
@@ -59,7 +59,7 @@ impl ControllerManager {
         let process = election.process(master);
         let apps = ctx.spec.apps.len();
         let phase =
-            ctx.draw(Purpose::Phase, election.random_stream_name(master), 0).span_below(MAX_CONTROLLER_TIMER_PERIOD);
+            ctx.draw(Purpose::Phase, election.random_stream_name(master), 0).span_below(LONGEST_CONTROLLER_LOOP_PERIOD);
         let offset_within = |period: Span| Time::from_nanos(phase.as_nanos() % period.as_nanos().max(1));
         let monitor = offset_within(ctx.spec.control_plane.controllers.node_monitor_period);
         ControllerManager {
@@ -77,10 +77,10 @@ impl ControllerManager {
             endpoints: EndpointSliceController::new(apps),
             nodes: NodeLifecycle::new(monitor, &Behaviour::of(process.version)),
             taints: TaintEviction::default(),
-            gc: PodGc::new(offset_within(MAX_CONTROLLER_TIMER_PERIOD)),
+            gc: PodGc::new(offset_within(LONGEST_CONTROLLER_LOOP_PERIOD)),
             volumes: AttachDetachController::default(),
             cloud: CloudNodeLifecycle::new(monitor),
-            autoscaling: HpaController::new(offset_within(MAX_CONTROLLER_TIMER_PERIOD), ctx),
+            autoscaling: HpaController::new(offset_within(LONGEST_CONTROLLER_LOOP_PERIOD), ctx),
         }
     }
 
@@ -240,7 +240,7 @@ impl ControllerManager {
             .filter(|node| !self.in_service_nodes.contains(*node) && !manager.is_node_in_service(*node, ctx));
         let (app, set) = (object.app, object.set);
         if let Some(node) = orphaning_node {
-            self.gc.schedule_or_cancel_collection(node, &manager, ctx);
+            self.gc.schedule_or_cancel_orphan_pod_gc(node, &manager, ctx);
         }
         if let Some(volume) = ctx.store.volume_of(pod) {
             self.volumes.reconcile(volume, &manager, ctx);
@@ -284,7 +284,7 @@ impl ControllerManager {
         self.nodes.on_node_changed(node, &mut self.queue, &manager, ctx);
         self.taints.on_node_changed(node, &manager, ctx);
         self.daemon_sets.on_node_changed(node, &mut self.queue, &manager, ctx);
-        self.gc.schedule_or_cancel_collection(node, &manager, ctx);
+        self.gc.schedule_or_cancel_orphan_pod_gc(node, &manager, ctx);
         self.cloud.schedule_instance_check(node, ctx.now, &manager, ctx);
     }
 

@@ -35,7 +35,7 @@ impl NodeHealthCheckList {
         self.needs_check.iter()
     }
 
-    pub(super) fn healthy_count_in(&self, zone: ZoneId) -> u32 {
+    pub(super) fn healthy_node_count_in_zone(&self, zone: ZoneId) -> u32 {
         self.healthy_by_zone.get(zone).map_or(0, IdSet::count)
     }
 

@@ -128,7 +128,7 @@ impl NodeLifecycle {
 
     /// Schedules the health check that will detect that the node has stopped renewing its Lease.
     pub(super) fn on_heartbeat_stopped(&mut self, node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        if let Some(at) = self.pending_unreachable_at(node, manager, ctx) {
+        if let Some(at) = self.time_to_mark_node_unreachable(node, manager, ctx) {
             self.schedule_health_check_from(at, manager, ctx);
         }
     }
@@ -159,7 +159,7 @@ impl NodeLifecycle {
         }
         self.next_check_at = Time::NEVER;
         self.check_list.select_nodes_to_health_check(ctx.pulses.renewing_nodes());
-        let known_healthy = |zone: usize| (self.check_list.healthy_count_in(ZoneId::from_index(zone)), 0);
+        let known_healthy = |zone: usize| (self.check_list.healthy_node_count_in_zone(ZoneId::from_index(zone)), 0);
         let mut counts: Vec<(u32, u32)> = (0..self.zones.len()).map(known_healthy).collect();
         let mut queued = IdSet::default();
         self.zones.iter().flat_map(|zone| &zone.queue).for_each(|node| queued.set_membership(*node, true));
@@ -193,7 +193,7 @@ impl NodeLifecycle {
             counts.resize(self.zones.len(), (0, 0));
             if self.nodes[node].ready == Some(NodeReady::True) {
                 counts[zone].0 += 1;
-                self.mark_node_reachable(node, zone, queue, manager, ctx);
+                self.cancel_node_eviction(node, zone, queue, manager, ctx);
             } else {
                 counts[zone].1 += 1;
                 let due = match self.eviction_mode(ctx) {
@@ -223,7 +223,7 @@ impl NodeLifecycle {
             return;
         }
         self.zones[index].next_queue_run_at = Time::NEVER;
-        while let Some(node) = self.zones[index].pop_if_allowed(ctx.now) {
+        while let Some(node) = self.zones[index].pop_node_if_rate_limit_allows(ctx.now) {
             if manager.cached_node(node, ctx).is_some_and(|object| object.ready != NodeReady::True) {
                 self.node_health_mut(node).wants_no_execute_taint = true;
                 match self.eviction_mode(ctx) {
@@ -281,7 +281,7 @@ impl NodeLifecycle {
         }
     }
 
-    fn mark_node_reachable(
+    fn cancel_node_eviction(
         &mut self,
         node: NodeId,
         zone: usize,
@@ -313,7 +313,7 @@ impl NodeLifecycle {
         if all_disrupted && !was_all_disrupted {
             for node in manager.instances.ids() {
                 let zone = self.ensure_zone_index(manager.instances[node].zone);
-                self.mark_node_reachable(node, zone, queue, manager, ctx);
+                self.cancel_node_eviction(node, zone, queue, manager, ctx);
             }
             self.zones.iter_mut().for_each(|zone| zone.stop_evictions(ctx.now));
         } else if was_all_disrupted && !all_disrupted {
@@ -352,7 +352,7 @@ impl NodeLifecycle {
         let known = || self.check_list.nodes_to_health_check().filter(|node| self.nodes[*node].ready.is_some());
         let detections = known()
             .filter(|node| !ctx.pulses.is_beating(*node))
-            .filter_map(|node| self.pending_unreachable_at(node, manager, ctx))
+            .filter_map(|node| self.time_to_mark_node_unreachable(node, manager, ctx))
             .min();
         let evictions = match self.eviction_mode(ctx) {
             Eviction::Taints => None,
@@ -384,7 +384,12 @@ impl NodeLifecycle {
 
     /// Returns when a node that stopped renewing its Lease will be considered unreachable. Returns `None` if it is
     /// still renewing or is already marked Unknown.
-    fn pending_unreachable_at(&self, node: NodeId, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Option<Time> {
+    fn time_to_mark_node_unreachable(
+        &self,
+        node: NodeId,
+        manager: &ControllerContext<'_>,
+        ctx: &Ctx<'_>,
+    ) -> Option<Time> {
         if ctx.pulses.is_beating(node) {
             return None;
         }

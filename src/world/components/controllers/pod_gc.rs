@@ -28,7 +28,7 @@ impl PodGc {
         PodGc { gc_offset, collection_time_by_node: IdVec::new() }
     }
     /// Schedules or cancels the removal of a node's orphaned pods, after a change to the Node or one of its pods.
-    pub(super) fn schedule_or_cancel_collection(
+    pub(super) fn schedule_or_cancel_orphan_pod_gc(
         &mut self,
         node: NodeId,
         manager: &ControllerContext<'_>,
@@ -40,7 +40,7 @@ impl PodGc {
             (true, None) => {
                 let quarantine = missing && Behaviour::of(manager.process.version).orphan_quarantine;
                 let wait = if quarantine { ORPHANED_POD_QUARANTINE } else { Span::ZERO };
-                self.schedule_collection(node, next_gc_at + wait, manager, ctx);
+                self.schedule_orphan_pod_gc(node, next_gc_at + wait, manager, ctx);
             }
             (false, Some(_)) => *self.orphan_gc_time_mut(node) = None,
             (true, Some(_)) | (false, None) => {}
@@ -59,10 +59,10 @@ impl PodGc {
     pub(super) fn on_delete_failed(&mut self, node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         if self.orphan_gc_time_mut(node).is_none() && !ctx.store.pods_on(node).is_empty() {
             let next = (ctx.now + Span::nanos(1)).next_tick(self.gc_offset, POD_GC_PERIOD);
-            self.schedule_collection(node, next, manager, ctx);
+            self.schedule_orphan_pod_gc(node, next, manager, ctx);
         }
     }
-    fn schedule_collection(&mut self, node: NodeId, at: Time, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+    fn schedule_orphan_pod_gc(&mut self, node: NodeId, at: Time, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         *self.orphan_gc_time_mut(node) = Some(at);
         ctx.at(at, Event::Controllers(ControllersEvent::Orphans { master: manager.process.master, node }));
     }
@@ -75,7 +75,7 @@ impl PodGc {
 /// node that is not Ready and out of service.
 fn orphaned_pods(node: NodeId, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Vec<PodId> {
     let ready = manager.cached_node(node, ctx).map(|object| object.ready);
-    let out_of_service = ready != Some(NodeReady::True) && manager.is_out_of_service(node, ctx);
+    let out_of_service = ready != Some(NodeReady::True) && manager.has_honored_out_of_service_taint(node, ctx);
     if ready.is_some() && !out_of_service {
         return Vec::new();
     }

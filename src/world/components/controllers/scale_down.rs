@@ -50,7 +50,7 @@ fn pod_deletion_rank(pod: PodObject, siblings: u32, uid: Option<Name>, now: Time
         Phase::Running | Phase::Gated | Phase::Succeeded | Phase::Failed => 1,
     };
     let age = |since: Time| match uid {
-        Some(_) => u64::from(u64::BITS - whole_seconds(now.since(since)).leading_zeros()),
+        Some(_) => u64::from(u64::BITS - span_as_whole_seconds(now.since(since)).leading_zeros()),
         None => now.since(since).as_nanos(),
     };
     let ready_for = if pod.ready { age(pod.ready_since) } else { 0 };
@@ -62,6 +62,6 @@ fn pod_deletion_rank(pod: PodObject, siblings: u32, uid: Option<Name>, now: Time
     (pod.node.is_some(), phase, pod.ready, std::cmp::Reverse(siblings), ready_for, last)
 }
 
-fn whole_seconds(span: Span) -> u64 {
+fn span_as_whole_seconds(span: Span) -> u64 {
     span.as_nanos() / Span::secs(1).as_nanos()
 }

@@ -30,7 +30,7 @@ struct WorkqueueItemState {
     reconcile_at: Time,
     /// Whether the object's next reconcile is waiting for a retry backoff to end.
     backing_off: bool,
-    worker_assignment: WorkerAssignment,
+    worker_assignment: ReconcileWorkerAssignment,
     /// Number of writes for this object that have not been answered yet.
     writes_in_flight: u32,
     /// Whether the object was queued again while its writes were in flight.
@@ -41,13 +41,14 @@ struct WorkqueueItemState {
 
 impl WorkqueueItemState {
     fn is_queued(&self) -> bool {
-        self.worker_assignment == WorkerAssignment::Queued || self.reconcile_at != Time::NEVER && !self.backing_off
+        self.worker_assignment == ReconcileWorkerAssignment::Queued
+            || self.reconcile_at != Time::NEVER && !self.backing_off
     }
 }
 
 /// Whether an object is waiting for, or held by, a controller worker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum WorkerAssignment {
+enum ReconcileWorkerAssignment {
     /// The object is neither waiting for a worker nor being reconciled.
     Unassigned,
     /// The object is waiting for a free worker, which will see all changes observed until then.
@@ -59,7 +60,7 @@ enum WorkerAssignment {
 const IDLE_WORKQUEUE_ITEM: WorkqueueItemState = WorkqueueItemState {
     reconcile_at: Time::NEVER,
     backing_off: false,
-    worker_assignment: WorkerAssignment::Unassigned,
+    worker_assignment: ReconcileWorkerAssignment::Unassigned,
     writes_in_flight: 0,
     dirty: false,
     failed: false,
@@ -102,7 +103,7 @@ impl Workqueue {
             let name = self.rng_stream_name(key, manager, ctx);
             let mut draw = ctx.draw(Purpose::Reconcile, name, manager.watch_revision.0);
             let due = ctx.now + ctx.spec.timings.reconcile.sample(&mut draw);
-            self.schedule_at(key, due, false, manager, ctx);
+            self.schedule_reconcile_at(key, due, false, manager, ctx);
         }
     }
     /// Whether the object is already queued or marked dirty, so that `add` would have no effect.
@@ -120,26 +121,30 @@ impl Workqueue {
         item.reconcile_at = Time::NEVER;
         // Do not start a sync while a write for this object is in flight (the Deployment progress deadline check writes
         // outside of syncs), or if the object already waits for a worker.
-        if item.writes_in_flight > 0 || item.worker_assignment == WorkerAssignment::Queued {
+        if item.writes_in_flight > 0 || item.worker_assignment == ReconcileWorkerAssignment::Queued {
             item.dirty |= item.writes_in_flight > 0;
             return false;
         }
         let controller = ControllerKind::for_key(key, ctx);
         let is_taken = self.workers.assign_worker_or_queue(controller, key, &ctx.store.layout().controller_limits);
-        self.item_mut(key).worker_assignment =
-            if is_taken { WorkerAssignment::Processing(controller) } else { WorkerAssignment::Queued };
+        self.item_mut(key).worker_assignment = if is_taken {
+            ReconcileWorkerAssignment::Processing(controller)
+        } else {
+            ReconcileWorkerAssignment::Queued
+        };
         is_taken
     }
     /// Releases the controller worker that reconciled `finished_key`, unless writes are still in flight, and returns
     /// the next key for that worker.
     pub(super) fn next_key_for_worker(&mut self, finished_key: ReconcileKey) -> Option<ReconcileKey> {
         let item = self.item_mut(finished_key);
-        let (WorkerAssignment::Processing(controller), 0) = (item.worker_assignment, item.writes_in_flight) else {
+        let (ReconcileWorkerAssignment::Processing(controller), 0) = (item.worker_assignment, item.writes_in_flight)
+        else {
             return None;
         };
-        item.worker_assignment = WorkerAssignment::Unassigned;
+        item.worker_assignment = ReconcileWorkerAssignment::Unassigned;
         let next = self.workers.next_key_or_release_worker(controller)?;
-        self.item_mut(next).worker_assignment = WorkerAssignment::Processing(controller);
+        self.item_mut(next).worker_assignment = ReconcileWorkerAssignment::Processing(controller);
         Some(next)
     }
     /// Sends a write for the object `key`, which is not reconciled again until all of its writes are answered.
@@ -191,9 +196,9 @@ impl Workqueue {
         let item = self.item_mut(key);
         let delay = (base_delay * (1 << item.failures.min(20))).min(WORKQUEUE_RETRY_MAX_DELAY);
         item.failures += 1;
-        self.schedule_at(key, ctx.now + delay, true, manager, ctx);
+        self.schedule_reconcile_at(key, ctx.now + delay, true, manager, ctx);
     }
-    fn schedule_at(
+    fn schedule_reconcile_at(
         &mut self,
         key: ReconcileKey,
         due: Time,

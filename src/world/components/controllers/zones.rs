@@ -101,7 +101,7 @@ impl ZoneEvictions {
         (!self.queue.is_empty()).then(|| now.max(self.next_token_at))
     }
     /// Removes and returns the first queued node if the rate limiter has a token.
-    pub(super) fn pop_if_allowed(&mut self, now: Time) -> Option<NodeId> {
+    pub(super) fn pop_node_if_rate_limit_allows(&mut self, now: Time) -> Option<NodeId> {
         let interval = self.eviction_interval?;
         if now < self.next_token_at {
             return None;
@@ -137,10 +137,10 @@ mod tests {
         let mut zone = ZoneEvictions::new();
         zone.queue.extend([NodeId(0), NodeId(1)]);
         let now = Time::ZERO + Span::secs(100);
-        assert_eq!(zone.pop_if_allowed(now), Some(NodeId(0)));
-        assert_eq!(zone.pop_if_allowed(now), None);
+        assert_eq!(zone.pop_node_if_rate_limit_allows(now), Some(NodeId(0)));
+        assert_eq!(zone.pop_node_if_rate_limit_allows(now), None);
         assert_eq!(zone.next_eviction_at(now), Some(now + Span::secs(10)));
-        assert_eq!(zone.pop_if_allowed(now + Span::secs(10)), Some(NodeId(1)));
+        assert_eq!(zone.pop_node_if_rate_limit_allows(now + Span::secs(10)), Some(NodeId(1)));
     }
 
     #[test]
@@ -155,7 +155,7 @@ mod tests {
         let mut large = ZoneEvictions::new();
         large.queue.extend([NodeId(0), NodeId(1)]);
         large.set_state_and_rate(ZoneState::PartialDisruption, 51, now);
-        assert_eq!(large.pop_if_allowed(now), Some(NodeId(0)));
+        assert_eq!(large.pop_node_if_rate_limit_allows(now), Some(NodeId(0)));
         assert_eq!(large.next_eviction_at(now), Some(now + Span::secs(100)));
     }
 }

@@ -46,7 +46,7 @@ impl Etcd {
     pub fn set_slow_disk(&mut self, member: MasterId, fsync: Span, ctx: &mut Ctx<'_>) {
         let Some(state) = self.members.get_mut(member.0 as usize) else { return };
         state.min_fsync_latency = fsync;
-        self.replay_isolated_election_timeouts(ctx);
+        self.catch_up_isolated_election_timers(ctx);
         if self.members[member.0 as usize].is_leader() {
             self.reschedule_leader_timers(member.0 as usize, ctx);
         }
@@ -58,7 +58,7 @@ impl Etcd {
     /// Cuts the network path between the member and the current leader; both can still reach the other members. If the
     /// member is the leader, or there is no leader, cuts the path to the next connected member instead.
     pub fn cut_from_leader(&mut self, member: MasterId, ctx: &mut Ctx<'_>) {
-        self.replay_isolated_election_timeouts(ctx);
+        self.catch_up_isolated_election_timers(ctx);
         let (state, all) = (member.0 as usize, self.members.len());
         let other = match self.reported_status.leader {
             Some((leader, _)) if usize::from(leader) != state => Some(usize::from(leader)),
@@ -76,7 +76,7 @@ impl Etcd {
 
     /// Restores every network path that `cut_from_leader` cut for this member.
     pub fn mend_paths(&mut self, member: MasterId, ctx: &mut Ctx<'_>) {
-        self.replay_isolated_election_timeouts(ctx);
+        self.catch_up_isolated_election_timers(ctx);
         let state = member.0 as usize;
         self.partitioned_pairs.retain(|(one, _)| usize::from(*one) != state);
         if state < self.members.len() {

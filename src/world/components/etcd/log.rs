@@ -45,7 +45,7 @@ pub(super) fn last_position_where<T>(items: &[T], predicate: impl Fn(&T) -> bool
 
 /// Removes the leading items for which `done` is true, but keeps the last such item and returns it.
 #[inline]
-pub(super) fn drop_leading_done_items_but_last<T: Copy>(items: &mut Vec<T>, done: impl Fn(&T) -> bool) -> Option<T> {
+pub(super) fn drop_done_items_except_latest<T: Copy>(items: &mut Vec<T>, done: impl Fn(&T) -> bool) -> Option<T> {
     let over = last_position_where(items, done)?;
     match items[over..] {
         [last] => items[0] = last,
@@ -135,7 +135,7 @@ impl RaftLog {
     /// because its arrival time may be the member's last contact with the leader.
     #[inline]
     pub(super) fn prune_write_times(&mut self, now: Time) {
-        drop_leading_done_items_but_last(&mut self.writes, |write| write.durable_at <= now);
+        drop_done_items_except_latest(&mut self.writes, |write| write.durable_at <= now);
     }
 
     /// Extends this log to `upto` if `other` merely continues it in the same term, and returns whether it did. Records

@@ -2,7 +2,7 @@
 
 use super::delays::{DiskWriteKind, EtcdSettings};
 use super::leader_state::LeaderState;
-use super::log::{LogIndex, RaftLog, Term, drop_leading_done_items_but_last};
+use super::log::{LogIndex, RaftLog, Term, drop_done_items_except_latest};
 use crate::base::{Span, Time, Version};
 use crate::world::messages::effects::Ctx;
 
@@ -257,7 +257,7 @@ impl Member {
                 .fsync_delay(ctx, member, DiskWriteKind::HardState, u64::from(hard_state.term))
                 .max(self.min_fsync_latency))
         .max(before);
-        drop_leading_done_items_but_last(&mut self.hard_state_writes, |(_, durable)| *durable <= at);
+        drop_done_items_except_latest(&mut self.hard_state_writes, |(_, durable)| *durable <= at);
         self.hard_state_writes.push((hard_state, durable));
         durable
     }

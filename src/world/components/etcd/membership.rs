@@ -195,7 +195,7 @@ impl Etcd {
         request: RequestId,
         ctx: &mut Ctx<'_>,
     ) -> Result<(), MemberRefusal> {
-        self.replay_isolated_election_timeouts(ctx);
+        self.catch_up_isolated_election_timers(ctx);
         let via = self.pick_member_for_change_request(change).ok_or(MemberRefusal::NoLeader)?;
         self.validate_member_change(change, via)?;
         self.pending_member_change = Some(PendingMemberChange { request, change, entry: None });

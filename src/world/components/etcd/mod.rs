@@ -230,7 +230,7 @@ impl Etcd {
 
     /// Handles one internal etcd event.
     pub fn step(&mut self, event: EtcdEvent, ctx: &mut Ctx<'_>) {
-        self.replay_isolated_election_timeouts(ctx);
+        self.catch_up_isolated_election_timers(ctx);
         match event {
             EtcdEvent::Campaign { member, alarm }
                 if self.isolated_voters == 0 && self.members[usize::from(member)].timer_generation != alarm =>
@@ -278,7 +278,7 @@ impl Etcd {
     /// reported as failed but is committed later, `EtcdNotice::StoredLate` follows. `request` may be reused only once
     /// neither notice can still arrive.
     pub fn propose(&mut self, member: MasterId, request: RequestId, ctx: &mut Ctx<'_>) {
-        self.replay_isolated_election_timeouts(ctx);
+        self.catch_up_isolated_election_timers(ctx);
         self.accept_write(member.0 as usize, request, ctx);
         // A write changes the leader or quorum status only if an isolated voter's election timer may have expired.
         if self.isolated_voters != 0 {
@@ -299,7 +299,7 @@ impl Etcd {
 
     /// Sends a signal to the member's process. A power loss is modelled as a link failure plus SIGKILL.
     pub fn signal(&mut self, member: MasterId, signal: Signal, ctx: &mut Ctx<'_>) {
-        self.replay_isolated_election_timeouts(ctx);
+        self.catch_up_isolated_election_timers(ctx);
         self.cancel_start_after_repair(member);
         match signal {
             Signal::Term => self.on_sigterm(member.0 as usize, ctx),
@@ -310,14 +310,14 @@ impl Etcd {
 
     /// Starts the member's process with its existing data. If the process is still running, it is killed first.
     pub fn start(&mut self, member: MasterId, version: crate::base::Version, ctx: &mut Ctx<'_>) {
-        self.replay_isolated_election_timeouts(ctx);
+        self.catch_up_isolated_election_timers(ctx);
         self.start_process(member.0 as usize, version, ctx);
         self.report_status_changes(ctx);
     }
 
     /// Sets whether the other members can reach this member's node, for example after a link or power failure.
     pub fn linked(&mut self, member: MasterId, linked: bool, ctx: &mut Ctx<'_>) {
-        self.replay_isolated_election_timeouts(ctx);
+        self.catch_up_isolated_election_timers(ctx);
         self.set_network_link(member.0 as usize, linked, ctx);
         self.report_status_changes(ctx);
     }
@@ -335,17 +335,17 @@ impl Etcd {
             return;
         };
         state.has_open_watches = watched;
-        self.replay_isolated_election_timeouts(ctx);
+        self.catch_up_isolated_election_timers(ctx);
         self.report_status_changes(ctx);
     }
 
     /// Returns whether this member can currently serve requests through a leader that has quorum.
     pub fn serves(&self, member: MasterId) -> bool {
-        (self.serving_predicate())(member)
+        (self.serving_members_predicate())(member)
     }
 
     /// Returns a predicate that tells whether a member can serve requests, as of this call.
-    pub(crate) fn serving_predicate(&self) -> impl Fn(MasterId) -> bool + use<> {
+    pub(crate) fn serving_members_predicate(&self) -> impl Fn(MasterId) -> bool + use<> {
         let serving = self.reported_status.serving;
         debug_assert_eq!(
             serving,

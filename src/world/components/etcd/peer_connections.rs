@@ -34,7 +34,7 @@ impl Etcd {
     /// Replays the election timeouts of isolated members up to the current time. Their campaigns reach no peer, so they
     /// are not scheduled as events.
     #[inline]
-    pub(super) fn replay_isolated_election_timeouts(&mut self, ctx: &mut Ctx<'_>) {
+    pub(super) fn catch_up_isolated_election_timers(&mut self, ctx: &mut Ctx<'_>) {
         self.now = ctx.now;
         if self.isolated_voters == 0 || self.simulates_every_tick {
             return;
@@ -179,7 +179,7 @@ impl Etcd {
         }
         if leading.streams[follower].delivers_heartbeats() && !self.simulates_every_tick {
             let heard = self.last_leader_contact(leader, follower, close_reason, ctx);
-            let active = self.last_follower_response(leader, follower, close_reason, ctx);
+            let active = self.last_response_time_from_follower(leader, follower, close_reason, ctx);
             self.members[follower].reset_election_timer(heard);
             if let Some(leading) = &mut self.members[leader].leader_state {
                 leading.streams[follower].last_response_at = active;
@@ -231,7 +231,7 @@ impl Etcd {
 
     /// Returns when the leader last receives a heartbeat response or acknowledgement from follower `follower` on a
     /// stream that is closing.
-    fn last_follower_response(
+    fn last_response_time_from_follower(
         &self,
         leader: usize,
         follower: usize,

@@ -123,7 +123,7 @@ impl Etcd {
     /// aborts a transfer that takes longer than one election timeout. Source: etcd `raft/raft.go`,
     /// `abortLeaderTransfer`.
     pub fn move_leader(&mut self, from: MasterId, to: Option<MasterId>, ctx: &mut Ctx<'_>) {
-        self.replay_isolated_election_timeouts(ctx);
+        self.catch_up_isolated_election_timers(ctx);
         let member = from.0 as usize;
         let up =
             self.members.get(member).is_some_and(|state| state.process == EtcdProcessState::Up && state.is_leader());

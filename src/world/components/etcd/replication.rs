@@ -112,7 +112,7 @@ impl Etcd {
             stream.acks = vec![AppendAck { index: upto, durable_at: durable, arrives_at: at }];
             stream.last_entry_arrives_at = ctx.now;
         }
-        self.schedule_ack_in_eager_mode(from, to, term, upto, at, ctx);
+        self.schedule_append_ack_event(from, to, term, upto, at, ctx);
         for (index, sent) in source.entries_in_transit(upto) {
             self.send_entry(from, to, index, sent, ctx);
         }
@@ -150,10 +150,10 @@ impl Etcd {
             let (from, follower) = (leader as u8, follower as u8);
             self.schedule_at(arrives, EtcdEvent::Appended { from, to: follower, term, index }, ctx);
         }
-        self.schedule_ack_in_eager_mode(leader, follower, term, index, at, ctx);
+        self.schedule_append_ack_event(leader, follower, term, index, at, ctx);
     }
 
-    fn schedule_ack_in_eager_mode(
+    fn schedule_append_ack_event(
         &self,
         leader: usize,
         from: usize,
@@ -170,7 +170,7 @@ impl Etcd {
     /// Schedules the leader's own acknowledgement of an entry for when the entry is on its disk. Only in eager mode, in
     /// which tests simulate every message as an event.
     pub(super) fn schedule_leader_self_ack(&self, leader: usize, index: LogIndex, durable_at: Time, ctx: &mut Ctx<'_>) {
-        self.schedule_ack_in_eager_mode(leader, leader, self.members[leader].hard_state.term, index, durable_at, ctx);
+        self.schedule_append_ack_event(leader, leader, self.members[leader].hard_state.term, index, durable_at, ctx);
     }
 
     /// Appends a proposal from member `proposer` to the leader's log and sends it to every caught-up follower. Returns

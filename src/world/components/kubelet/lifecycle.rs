@@ -188,12 +188,12 @@ impl Kubelet {
     pub(super) fn has_image(&self, app: AppId) -> bool {
         self.cached_images.contains(app)
     }
-    pub(super) fn remember_image(&mut self, app: AppId) {
+    pub(super) fn mark_image_cached(&mut self, app: AppId) {
         self.cached_images.set_membership(app, true);
     }
     /// Returns a key for random samples that differs for each kubelet process and container restart, and between the
     /// startup and termination of a pod.
-    pub(super) fn random_sample_key(&self, worker: &PodWorker) -> u64 {
+    pub(super) fn pod_operation_rng_key(&self, worker: &PodWorker) -> u64 {
         u64::from(self.incarnation) << 32 | u64::from(worker.restarts) << 1 | u64::from(worker.is_deleted())
     }
 
@@ -434,7 +434,7 @@ impl Kubelets {
             (true, _, false) => {
                 self.resume_probes(pod, ctx);
                 if hash_changed {
-                    self.stop_to_restart(pod, ctx);
+                    self.stop_container_for_restart(pod, ctx);
                 }
             }
             (false, true, true) => self.remove_sandbox(pod, ctx),

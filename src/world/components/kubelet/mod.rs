@@ -210,7 +210,7 @@ impl Kubelets {
                 self.create_pod_worker(node, *pod, &object, ctx);
                 continue;
             }
-            self.nodes[node].remember_image(object.app);
+            self.nodes[node].mark_image_cached(object.app);
             push_growing_in_small_steps(&mut self.nodes[node].pods, *pod);
             let mut worker = PodWorker::ready_before_simulation_start(node);
             (worker.last_sent_status, worker.never_ready) = ((object.phase, object.ready), !object.ready);
@@ -261,13 +261,13 @@ impl Kubelets {
             }
             KubeletEvent::Readiness { pod, generation } => {
                 if self.workers.get(pod).is_some_and(|worker| worker.probe_generation == generation) {
-                    self.on_readiness_threshold(pod, ctx);
+                    self.on_readiness_probe_threshold_reached(pod, ctx);
                 }
             }
             KubeletEvent::Dies { pod, restarts } => self.on_crash_timer(pod, restarts, ctx),
             KubeletEvent::Liveness { pod, generation } => {
                 if self.workers.get(pod).is_some_and(|worker| worker.probe_generation == generation) {
-                    self.stop_to_restart(pod, ctx);
+                    self.stop_container_for_restart(pod, ctx);
                 }
             }
         }
@@ -388,7 +388,7 @@ impl Kubelets {
         ctx: &mut Ctx<'_>,
     ) {
         let Some(worker) = self.workers.get(pod) else { return };
-        let ordinal = self.nodes[worker.node].random_sample_key(&worker);
+        let ordinal = self.nodes[worker.node].pod_operation_rng_key(&worker);
         let name = ctx.store.pods().name(pod);
         let duration =
             duration.sample(&mut ctx.draw(purpose, name, ordinal)) * u64::from(self.nodes[worker.node].slowdown_factor);

@@ -81,7 +81,7 @@ impl ProbeState {
         self.next_succeeds = succeeds;
     }
     /// Counts one additional probe attempt outside the regular schedule.
-    pub(super) fn count_unscheduled_attempt(&mut self) {
+    pub(super) fn count_extra_probe_attempt(&mut self) {
         self.record_attempts(1);
     }
     /// Returns when the current result will have occurred `threshold` times in a row, assuming it does not change.

@@ -20,7 +20,7 @@ enum ContainerProbeKind {
 }
 
 impl ContainerProbeKind {
-    fn spec_in(self, app: &AppSpec) -> Option<ProbeSpec> {
+    fn probe_spec_of_workload(self, app: &AppSpec) -> Option<ProbeSpec> {
         match self {
             ContainerProbeKind::Readiness => app.readiness,
             ContainerProbeKind::Liveness => app.liveness,
@@ -30,7 +30,7 @@ impl ContainerProbeKind {
 }
 
 impl PodWorker {
-    fn probe_gating_readiness(&self) -> ContainerProbeKind {
+    fn startup_or_readiness_probe_kind(&self) -> ContainerProbeKind {
         if self.startup_passed { ContainerProbeKind::Readiness } else { ContainerProbeKind::Startup }
     }
 }
@@ -46,7 +46,7 @@ impl Kubelets {
         worker.readiness = ProbeState::not_probing();
         if let Some(probe) = app.startup {
             worker.readiness =
-                ProbeState::starting_at(first_counted_probe_at(worker, probe, ctx.now), ctx.serving.answers(pod));
+                ProbeState::starting_at(probe_initial_delay_ends_at(worker, probe, ctx.now), ctx.serving.answers(pod));
             return self.schedule_probe_thresholds(pod, ctx);
         }
         self.on_startup_passed(pod, ctx);
@@ -61,15 +61,15 @@ impl Kubelets {
         worker.readiness = ProbeState::not_probing();
         worker.ready = app.readiness.is_none();
         if let Some(probe) = app.readiness {
-            let from = first_counted_probe_at(worker, probe, ctx.now);
+            let from = probe_initial_delay_ends_at(worker, probe, ctx.now);
             worker.readiness = ProbeState::starting_at(from, succeeds);
             // From 1.22, the kubelet runs the readiness probe at once when it syncs a container that is not ready.
             if from == ctx.now && self.nodes[worker.node].version_behaviour().probe_on_sync {
-                worker.readiness.count_unscheduled_attempt();
+                worker.readiness.count_extra_probe_attempt();
             }
         }
         if let Some(probe) = app.liveness {
-            worker.liveness = ProbeState::starting_at(first_counted_probe_at(worker, probe, ctx.now), succeeds);
+            worker.liveness = ProbeState::starting_at(probe_initial_delay_ends_at(worker, probe, ctx.now), succeeds);
         }
         self.schedule_probe_thresholds(pod, ctx);
     }
@@ -120,7 +120,7 @@ impl Kubelets {
     fn count_probe_attempts(&mut self, pod: PodId, to: Time, ctx: &Ctx<'_>) {
         let Some(worker) = self.workers.get(pod) else { return };
         let app = ctx.store.pods().app(pod);
-        let readiness = self.probe_schedule(pod, &worker, worker.probe_gating_readiness(), app, ctx);
+        let readiness = self.probe_schedule(pod, &worker, worker.startup_or_readiness_probe_kind(), app, ctx);
         let liveness = self.probe_schedule(pod, &worker, ContainerProbeKind::Liveness, app, ctx);
         if let Some(worker) = self.workers.get_mut(pod) {
             if let Some((_, schedule)) = readiness {
@@ -139,7 +139,7 @@ impl Kubelets {
         let generation = worker.probe_generation;
         let Some(worker) = self.workers.get(pod) else { return };
         let app = ctx.store.pods().app(pod);
-        let gate = worker.probe_gating_readiness();
+        let gate = worker.startup_or_readiness_probe_kind();
         // The startup probe runs only for a running container whose pod is not being deleted.
         let probes_startup =
             gate == ContainerProbeKind::Startup && worker.stage == PodWorkerStage::Running && !worker.is_deleted();
@@ -159,15 +159,15 @@ impl Kubelets {
         }
     }
 
-    pub(super) fn on_readiness_threshold(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_readiness_probe_threshold_reached(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.count_probe_attempts(pod, ctx.now + Span::nanos(1), ctx);
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        match (worker.probe_gating_readiness(), worker.readiness.would_succeed()) {
+        match (worker.startup_or_readiness_probe_kind(), worker.readiness.would_succeed()) {
             (ContainerProbeKind::Startup, true) => {
                 self.on_startup_passed(pod, ctx);
                 self.send_status_if_changed(pod, ctx);
             }
-            (ContainerProbeKind::Startup, false) => self.stop_to_restart(pod, ctx),
+            (ContainerProbeKind::Startup, false) => self.stop_container_for_restart(pod, ctx),
             (ContainerProbeKind::Readiness | ContainerProbeKind::Liveness, succeeds) => {
                 worker.ready = succeeds;
                 self.schedule_probe_thresholds(pod, ctx);
@@ -196,7 +196,7 @@ impl Kubelets {
         app: AppId,
         ctx: &Ctx<'_>,
     ) -> Option<(ProbeSpec, ProbeSchedule)> {
-        let spec = kind.spec_in(&ctx.spec.apps[app])?;
+        let spec = kind.probe_spec_of_workload(&ctx.spec.apps[app])?;
         let kubelet = &self.nodes[worker.node];
         let jitters = kubelet.version_behaviour().probe_jitter_always
             || worker.added_at == Time::ZERO
@@ -214,7 +214,7 @@ impl Kubelets {
 
 /// Returns when probe results begin to count: `initialDelaySeconds` after the container started, or `now` if that is
 /// later.
-fn first_counted_probe_at(worker: &PodWorker, probe: ProbeSpec, now: Time) -> Time {
+fn probe_initial_delay_ends_at(worker: &PodWorker, probe: ProbeSpec, now: Time) -> Time {
     now.max(worker.started_at + probe.initial_delay)
 }
 

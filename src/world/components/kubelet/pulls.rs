@@ -76,7 +76,7 @@ impl Kubelets {
             self.nodes[node].image_pull_queue.pop_front();
             self.on_pull_failed(pod, ctx);
         } else {
-            self.nodes[node].remember_image(ctx.store.pods().app(pod));
+            self.nodes[node].mark_image_cached(ctx.store.pods().app(pod));
         }
         self.start_next_pull(node, ctx);
     }

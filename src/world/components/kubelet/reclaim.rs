@@ -37,7 +37,7 @@ impl Kubelets {
         };
         let (from, duration) =
             ctx.spec.timings.reclaim.map_or((from, default_duration), |configured| (ctx.now, configured));
-        let duration = duration.sample(&mut ctx.draw(Purpose::Reclaim, name, kubelet.random_sample_key(&worker)));
+        let duration = duration.sample(&mut ctx.draw(Purpose::Reclaim, name, kubelet.pod_operation_rng_key(&worker)));
         let mut at = from + duration;
         // Kubelets 1.20.0 to 1.20.2 keep the Pod object until they see that its sandbox is deleted, unless the object
         // is already gone.

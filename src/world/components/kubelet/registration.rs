@@ -109,7 +109,7 @@ impl Kubelets {
     /// Checks the Node object at revision `revision`. If it is wrongly not Ready, schedules a status sync to correct
     /// it.
     pub(super) fn on_node_observed(&mut self, node: NodeId, revision: Revision, ctx: &mut Ctx<'_>) {
-        if self.api_wrongly_shows_not_ready(node, revision, ctx) {
+        if self.is_ready_node_shown_as_not_ready(node, revision, ctx) {
             self.schedule_status_sync(node, ctx);
         }
     }
@@ -117,12 +117,12 @@ impl Kubelets {
     /// During a status sync, reports the node Ready if the Node object wrongly says otherwise.
     pub(super) fn reconcile_node_status(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let at = ctx.cursor(self.nodes[node].client);
-        if self.api_wrongly_shows_not_ready(node, at, ctx) {
+        if self.is_ready_node_shown_as_not_ready(node, at, ctx) {
             self.send_node_status(node, ctx);
         }
     }
 
-    pub(super) fn api_wrongly_shows_not_ready(&self, node: NodeId, revision: Revision, ctx: &Ctx<'_>) -> bool {
+    pub(super) fn is_ready_node_shown_as_not_ready(&self, node: NodeId, revision: Revision, ctx: &Ctx<'_>) -> bool {
         let object = ctx.store.nodes().at(node, revision);
         self.nodes[node].startup_complete
             && object.is_some_and(|object| object.exists && object.ready != NodeReady::True)

@@ -35,7 +35,7 @@ impl Kubelets {
         // Also correct a wrong NotReady condition now, because the kubelet's node status loop has the same period as
         // its Lease renewals. Source: kubelet `pkg/kubelet/kubelet_node_status.go`, `syncNodeStatus`,
         // nodeStatusUpdateFrequency.
-        if self.nodes[node].is_initialized() && self.api_wrongly_shows_not_ready(node, ctx.store.revision(), ctx) {
+        if self.nodes[node].is_initialized() && self.is_ready_node_shown_as_not_ready(node, ctx.store.revision(), ctx) {
             self.send_node_status(node, ctx);
         }
         let next = ctx.pulses.next(node, ctx.now + Span::nanos(1));

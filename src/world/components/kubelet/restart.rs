@@ -27,7 +27,7 @@ impl Kubelets {
         worker.process_running = false;
         ctx.note(Fact::PodExited { pod });
         if self.nodes[worker.node].has_listed_pods() {
-            self.advance_after_exit(pod, ctx);
+            self.advance_worker_after_container_exit(pod, ctx);
         }
     }
 
@@ -44,12 +44,12 @@ impl Kubelets {
     /// Begins replacing a dead sandbox: reports the pod not Ready and stops its container, with preStop hook and grace
     /// period. Source: `kuberuntime_manager.go` podSandboxChanged, SyncPod.
     pub(super) fn replace_sandbox(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        self.stop_to_restart(pod, ctx);
+        self.stop_container_for_restart(pod, ctx);
         self.send_status_if_changed(pod, ctx);
     }
 
     /// Advances the pod worker after the container has exited or been killed.
-    pub(super) fn advance_after_exit(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    pub(super) fn advance_worker_after_container_exit(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         let deleted = worker.is_deleted();
         match worker.stage {

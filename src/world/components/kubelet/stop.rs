@@ -19,7 +19,7 @@ use crate::world::store::PodObject;
 const MIN_SIGTERM_GRACE: Span = Span::secs(2);
 /// Effective grace period of a pod whose grace period is zero.
 /// Source: `pkg/kubelet/pod_workers.go` calculateEffectiveGracePeriod.
-const GRACE_PERIOD_USED_FOR_ZERO: Span = Span::secs(1);
+const EFFECTIVE_GRACE_PERIOD_IF_ZERO: Span = Span::secs(1);
 /// Time for the container runtime to start the process of an exec preStop hook. Estimate.
 const PRE_STOP_HOOK_START_DELAY: Dist = Dist::Uniform { low: Span::millis(30), high: Span::millis(150) };
 /// Delay from a process's exit until the runtime reports the container as exited: containerd first has the shim delete
@@ -77,7 +77,7 @@ impl Kubelets {
         if !keeps_grace {
             worker.set_grace_period(Span::ZERO);
         } else if !worker.deleting {
-            worker.set_grace_period(ctx.spec.apps[ctx.store.pods().app(pod)].grace.max(GRACE_PERIOD_USED_FOR_ZERO));
+            worker.set_grace_period(ctx.spec.apps[ctx.store.pods().app(pod)].grace.max(EFFECTIVE_GRACE_PERIOD_IF_ZERO));
         }
         match stage {
             PodWorkerStage::PreStopHook | PodWorkerStage::Stopping if keeps_grace => {}
@@ -157,7 +157,7 @@ impl Kubelets {
 
     /// Stops the container, with preStop hook and grace period, in order to restart it (for example after a failed
     /// probe).
-    pub(super) fn stop_to_restart(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    pub(super) fn stop_container_for_restart(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let app = ctx.store.pods().app(pod);
         if let Some(worker) = self.workers.get_mut(pod) {
             worker.set_grace_period(ctx.spec.apps[app].grace);
@@ -194,14 +194,14 @@ impl Kubelets {
         worker.process_running = false;
         ctx.note(Fact::PodKilled { pod });
         ctx.notify(Notice::Kubelet(KubeletNotice::Sigkill(pod)));
-        self.advance_after_exit(pod, ctx);
+        self.advance_worker_after_container_exit(pod, ctx);
     }
 
     /// Handles the exit of a terminating pod's container: the sandbox is removed in the same pod worker sync.
     pub(super) fn on_container_stopped(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.remove_sandbox(pod, ctx);
         let Some(worker) = self.workers.get(pod) else { return };
-        let ordinal = self.nodes[worker.node].random_sample_key(&worker);
+        let ordinal = self.nodes[worker.node].pod_operation_rng_key(&worker);
         let name = ctx.store.pods().name(pod);
         let report_delay = CONTAINER_EXIT_REPORT_DELAY.sample(&mut ctx.draw(Purpose::ExitReport, name, ordinal));
         if let Some(worker) = self.workers.get_mut(pod) {
@@ -241,7 +241,7 @@ impl Kubelets {
             false => self.schedule_pleg_check(pod, ctx),
         }
         self.begin_pod_cleanup_after_exit(pod, exit, ctx);
-        self.finish_shutdown_if_drained(node, ctx);
+        self.finish_node_shutdown_if_pods_stopped(node, ctx);
     }
 
     /// Finishes a deleted pod for which nothing was created, and removes its Pod object immediately.
@@ -263,7 +263,7 @@ impl Kubelets {
     fn pre_stop_duration(&self, pod: PodId, ctx: &Ctx<'_>) -> Span {
         let (pods, name) = (ctx.store.pods(), ctx.store.pods().name(pod));
         let app = &ctx.spec.apps[pods.app(pod)];
-        let ordinal = self.workers.get(pod).map_or(0, |worker| self.nodes[worker.node].random_sample_key(&worker));
+        let ordinal = self.workers.get(pod).map_or(0, |worker| self.nodes[worker.node].pod_operation_rng_key(&worker));
         match app.pre_stop_kind {
             _ if app.pre_stop.is_zero() => Span::ZERO,
             PreStopKind::Exec => {

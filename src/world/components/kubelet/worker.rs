@@ -181,7 +181,7 @@ impl PodWorker {
     }
     /// Clears `stage_timestamp` and the grace period if the container is running and the pod is not being deleted,
     /// because neither field is read in that state.
-    pub(super) fn reset_stop_state(&mut self) {
+    pub(super) fn clear_termination_fields_if_running(&mut self) {
         if self.stage == PodWorkerStage::Running && !self.is_deleted() {
             (self.stage_timestamp, self.grace_ms) = (Time::ZERO, 0);
         }

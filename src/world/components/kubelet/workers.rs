@@ -132,16 +132,16 @@ impl CompactPodWorker {
     /// Returns the 16-byte form of a pod worker, or `None` if the worker could not be rebuilt from it.
     fn try_compact(worker: &PodWorker, app: &AppSpec, now: Time) -> Option<CompactPodWorker> {
         let mut normalized = worker.clone();
-        normalized.reset_stop_state();
+        normalized.clear_termination_fields_if_running();
         // A container's start time matters only until the `initialDelaySeconds` of all its probes have passed.
         let delays = [app.startup, app.readiness, app.liveness].into_iter().flatten().map(|probe| probe.initial_delay);
         if worker.started_at + delays.max().unwrap_or(Span::ZERO) <= now {
             normalized.started_at = Time::ZERO;
         }
         normalized.readiness =
-            normalize_probe_success_count(worker.readiness, app.readiness.map(|probe| probe.successes), now);
+            discard_irrelevant_probe_history(worker.readiness, app.readiness.map(|probe| probe.successes), now);
         // Pass a success threshold of 0 for the liveness probe, because past successes do not affect when it fails.
-        normalized.liveness = normalize_probe_success_count(worker.liveness, app.liveness.map(|_| 0), now);
+        normalized.liveness = discard_irrelevant_probe_history(worker.liveness, app.liveness.map(|_| 0), now);
         let compact = CompactPodWorker {
             added_at: worker.added_at,
             node: worker.node,
@@ -164,7 +164,7 @@ impl CompactPodWorker {
 
 /// Normalizes a probe to `ProbeState::succeeding()` if it has reached its success threshold or if the workload has no
 /// such probe (`success_threshold` is `None`). In both cases the exact count no longer matters.
-fn normalize_probe_success_count(probe: ProbeState, success_threshold: Option<u32>, now: Time) -> ProbeState {
+fn discard_irrelevant_probe_history(probe: ProbeState, success_threshold: Option<u32>, now: Time) -> ProbeState {
     match success_threshold {
         Some(success_threshold) if !probe.is_stably_succeeding(success_threshold, now) => probe,
         Some(_) | None => ProbeState::succeeding(),

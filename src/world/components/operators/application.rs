@@ -1,8 +1,8 @@
 //! The state of one replicated application, such as a database: whether it is available, which pod is labelled as its
 //! leader, and which pods its PodDisruptionBudgets protect.
 
-use super::leader::{ElectionInputs, LeadershipState};
-use super::members::{AppMembers, Member};
+use super::leader::{AppLeaderElectionInputs, LeadershipState};
+use super::members::{AppMembers, ReplicatedAppMember};
 use super::volumes::ReplicatedVolumes;
 use super::{QuorumCount, RandomSampler};
 use crate::base::Time;
@@ -15,7 +15,7 @@ use crate::world::tables::app_availability::ReplicaAvailability;
 
 /// Where a replicated application stores its data: with its member pods, or in volumes on the nodes.
 #[derive(Clone, Debug)]
-enum AppDataPlacement {
+enum ReplicatedDataLocation {
     /// Each member, such as a database instance, holds its own data, wherever its pod runs.
     Members(AppMembers),
     /// The data is in replicated volumes that stay on the nodes' disks.
@@ -23,8 +23,8 @@ enum AppDataPlacement {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct ApplicationState {
-    data: AppDataPlacement,
+pub(crate) struct ReplicatedAppState {
+    data: ReplicatedDataLocation,
     leadership: LeadershipState,
     /// The most recent leader pod. It keeps its leader label while the application has no leader.
     labelled_leader: Option<PodId>,
@@ -39,19 +39,21 @@ pub(crate) struct ApplicationState {
     sampler: RandomSampler,
 }
 
-impl ApplicationState {
-    /// Creates the application's initial state. Call [`ApplicationState::update_and_take_pods_to_stop`] next.
-    pub(super) fn new(application: &ReplicatedApp, ctx: &mut Ctx<'_>) -> ApplicationState {
+impl ReplicatedAppState {
+    /// Creates the application's initial state. Call [`ReplicatedAppState::update_and_take_pods_to_stop`] next.
+    pub(super) fn new(application: &ReplicatedApp, ctx: &mut Ctx<'_>) -> ReplicatedAppState {
         let mut sampler = RandomSampler::new("replication", &ctx.spec.apps[application.app].name);
         let data = match &application.node_storage {
-            Some(storage) => AppDataPlacement::Volumes(ReplicatedVolumes::new(application, storage, &mut sampler, ctx)),
-            None => AppDataPlacement::Members(AppMembers::new(application, ctx)),
+            Some(storage) => {
+                ReplicatedDataLocation::Volumes(ReplicatedVolumes::new(application, storage, &mut sampler, ctx))
+            }
+            None => ReplicatedDataLocation::Members(AppMembers::new(application, ctx)),
         };
         let labelled = ctx.store.replicated_app_status(application.app).and_then(|status| status.leader);
         if labelled.is_some() {
             ctx.note(Fact::AppLeaderIs { app: application.app, leader: labelled });
         }
-        ApplicationState {
+        ReplicatedAppState {
             data,
             leadership: labelled.map_or(LeadershipState::Vacant, LeadershipState::Leader),
             labelled_leader: labelled,
@@ -65,14 +67,14 @@ impl ApplicationState {
 
     fn members(&self) -> Option<&AppMembers> {
         match &self.data {
-            AppDataPlacement::Members(members) => Some(members),
-            AppDataPlacement::Volumes(_) => None,
+            ReplicatedDataLocation::Members(members) => Some(members),
+            ReplicatedDataLocation::Volumes(_) => None,
         }
     }
 
-    /// Records that a pod is due to get SIGTERM. [`ApplicationState::update_and_take_pods_to_stop`] returns the pod
+    /// Records that a pod is due to get SIGTERM. [`ReplicatedAppState::update_and_take_pods_to_stop`] returns the pod
     /// once its process may begin to shut down.
-    pub(crate) fn request_stop(&mut self, pod: PodId) {
+    pub(crate) fn queue_pod_for_sigterm(&mut self, pod: PodId) {
         self.waiting_to_stop.push(pod);
     }
 
@@ -85,12 +87,12 @@ impl ApplicationState {
         ctx: &mut Ctx<'_>,
     ) -> Vec<PodId> {
         let (quorum, lagging) = match &mut self.data {
-            AppDataPlacement::Members(members) => {
+            ReplicatedDataLocation::Members(members) => {
                 members.refresh_member_processes(application, &mut self.sampler, ctx);
                 let quorum = members.quorum_closest_to_loss(application, |_| true);
-                (quorum, members.ready_but_lagging_count(application, ctx))
+                (quorum, members.ready_but_out_of_sync_pod_count(application, ctx))
             }
-            AppDataPlacement::Volumes(volumes) => {
+            ReplicatedDataLocation::Volumes(volumes) => {
                 volumes.update_copy_states(application, &mut self.sampler, ctx);
                 (volumes.worst_volume_quorum(application), 0)
             }
@@ -113,12 +115,12 @@ impl ApplicationState {
     fn take_pods_ready_for_sigterm(&mut self, application: &ReplicatedApp, ctx: &Ctx<'_>) -> Vec<PodId> {
         let mut released = Vec::new();
         for pod in std::mem::take(&mut self.waiting_to_stop) {
-            let stays = |member: &Member| !member.is_stopping();
+            let stays = |member: &ReplicatedAppMember| !member.is_stopping();
             if application.delays_shutdown_until_safe && !self.quorum_holds_without(pod, application, stays, ctx) {
                 self.waiting_to_stop.push(pod);
                 continue;
             }
-            if let AppDataPlacement::Members(members) = &mut self.data {
+            if let ReplicatedDataLocation::Members(members) = &mut self.data {
                 members.mark_stopping(pod);
             }
             released.push(pod);
@@ -133,7 +135,7 @@ impl ApplicationState {
         &self,
         pod: PodId,
         application: &ReplicatedApp,
-        stays_up: impl Fn(&Member) -> bool,
+        stays_up: impl Fn(&ReplicatedAppMember) -> bool,
         ctx: &Ctx<'_>,
     ) -> bool {
         let Some(members) = self.members().filter(|members| members.find_by_pod(pod).is_some()) else { return true };
@@ -144,9 +146,9 @@ impl ApplicationState {
     }
 
     fn update_leader(&mut self, application: &ReplicatedApp, can_reach_api: bool, ctx: &mut Ctx<'_>) {
-        let (Some(spec), AppDataPlacement::Members(members)) = (&application.leader, &self.data) else { return };
+        let (Some(spec), ReplicatedDataLocation::Members(members)) = (&application.leader, &self.data) else { return };
         let before = self.leadership.leader();
-        let inputs = ElectionInputs { application, spec, members, can_reach_api };
+        let inputs = AppLeaderElectionInputs { application, spec, members, can_reach_api };
         self.leadership.apply_due_transitions(inputs, &mut self.sampler, ctx);
         let leader = self.leadership.leader();
         if leader != before {
@@ -163,14 +165,14 @@ impl ApplicationState {
             .is_none_or(|members| application.members.iter().any(|app| members.running_pods_of(*app).next().is_some()));
         let is_led = application.leader.is_none() || self.leadership.leader().is_some();
         let accepts_writes = is_led && quorum.is_none_or(|quorum| quorum.tolerable_failures() >= 0);
-        is_running && (accepts_writes || application.pods_service_selects() == PodsSelectedByService::Followers)
+        is_running && (accepts_writes || application.roles_selected_by_service() == PodsSelectedByService::Followers)
     }
 
     /// Returns which pods of `app`, one of the application's workloads, can currently serve requests.
     pub(crate) fn app_availability(&self, application: &ReplicatedApp, app: AppId, now: Time) -> ReplicaAvailability {
         let retries = !application.client_retry_period.is_zero();
         let members = self.members().filter(|_| retries).into_iter();
-        let routes_to_leader = !retries && application.pods_service_selects() == PodsSelectedByService::Leader;
+        let routes_to_leader = !retries && application.roles_selected_by_service() == PodsSelectedByService::Leader;
         ReplicaAvailability {
             is_unavailable: self.unavailable_since.is_some_and(|since| since + application.client_retry_period <= now),
             only_serving_pod: self.leadership.leader().filter(|_| routes_to_leader),
@@ -182,14 +184,14 @@ impl ApplicationState {
     pub(crate) fn status(&self, application: &ReplicatedApp, ctx: &Ctx<'_>) -> ReplicatedAppStatus {
         let pods: Vec<PodId> = application.workloads().flat_map(|app| ctx.store.pods_of(app)).copied().collect();
         let mut selected = match (&self.data, application.pdb) {
-            (AppDataPlacement::Volumes(volumes), _) => volumes.pdb_decisions(&pods, application, ctx),
-            (AppDataPlacement::Members(members), OperatorPdbPolicy::ByRole) => {
+            (ReplicatedDataLocation::Volumes(volumes), _) => volumes.pdb_decisions(&pods, application, ctx),
+            (ReplicatedDataLocation::Members(members), OperatorPdbPolicy::ByRole) => {
                 members.pdb_decisions_by_role(&pods, self.labelled_leader, ctx)
             }
-            (AppDataPlacement::Members(members), OperatorPdbPolicy::UntilInSync) => {
+            (ReplicatedDataLocation::Members(members), OperatorPdbPolicy::UntilInSync) => {
                 members.pdb_decisions_by_sync_state(&pods, application, ctx)
             }
-            (AppDataPlacement::Members(_), OperatorPdbPolicy::None | OperatorPdbPolicy::PerNode(_)) => Vec::new(),
+            (ReplicatedDataLocation::Members(_), OperatorPdbPolicy::None | OperatorPdbPolicy::PerNode(_)) => Vec::new(),
         };
         selected.sort_unstable();
         ReplicatedAppStatus { leader: self.labelled_leader, pdb_decisions: selected }
@@ -199,10 +201,14 @@ impl ApplicationState {
     /// clients stop retrying.
     pub(super) fn next_change_at(&self, application: &ReplicatedApp, now: Time) -> Option<Time> {
         let data = match &self.data {
-            AppDataPlacement::Members(members) => members.next_member_in_sync_at(),
-            AppDataPlacement::Volumes(volumes) => volumes.next_change_at(now),
+            ReplicatedDataLocation::Members(members) => members.next_member_in_sync_at(),
+            ReplicatedDataLocation::Volumes(volumes) => volumes.next_change_at(now),
         };
         let clients_give_up = self.unavailable_since.map(|since| since + application.client_retry_period);
-        [data, self.leadership.transition_ends_at(), clients_give_up].into_iter().flatten().filter(|at| *at > now).min()
+        [data, self.leadership.leader_change_ends_at(), clients_give_up]
+            .into_iter()
+            .flatten()
+            .filter(|at| *at > now)
+            .min()
     }
 }

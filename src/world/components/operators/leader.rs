@@ -26,7 +26,7 @@ pub(super) enum LeadershipState {
 
 /// The inputs that decide when a replicated application changes its leader, and to which member.
 #[derive(Clone, Copy)]
-pub(super) struct ElectionInputs<'a> {
+pub(super) struct AppLeaderElectionInputs<'a> {
     pub(super) application: &'a ReplicatedApp,
     pub(super) spec: &'a AppLeadershipSpec,
     pub(super) members: &'a AppMembers,
@@ -43,7 +43,7 @@ impl LeadershipState {
     }
 
     /// When the new leader takes over, or `None` if no switchover or election is in progress.
-    pub(super) fn transition_ends_at(self) -> Option<Time> {
+    pub(super) fn leader_change_ends_at(self) -> Option<Time> {
         match self {
             LeadershipState::Switching { until, .. } | LeadershipState::Electing { until } => Some(until),
             LeadershipState::Leader(_) | LeadershipState::Vacant => None,
@@ -53,7 +53,7 @@ impl LeadershipState {
     /// Starts or completes every switchover or failover of the application's leader that is due now.
     pub(super) fn apply_due_transitions(
         &mut self,
-        inputs: ElectionInputs<'_>,
+        inputs: AppLeaderElectionInputs<'_>,
         sampler: &mut RandomSampler,
         ctx: &Ctx<'_>,
     ) {
@@ -65,8 +65,13 @@ impl LeadershipState {
         }
     }
 
-    fn next_state(self, inputs: ElectionInputs<'_>, sampler: &mut RandomSampler, ctx: &Ctx<'_>) -> LeadershipState {
-        let ElectionInputs { application, spec, members, .. } = inputs;
+    fn next_state(
+        self,
+        inputs: AppLeaderElectionInputs<'_>,
+        sampler: &mut RandomSampler,
+        ctx: &Ctx<'_>,
+    ) -> LeadershipState {
+        let AppLeaderElectionInputs { application, spec, members, .. } = inputs;
         if members.voter_quorum_count(application, |_| true).is_some_and(|votes| votes.tolerable_failures() < 0) {
             return LeadershipState::Vacant;
         }
@@ -98,7 +103,7 @@ impl LeadershipState {
     }
 }
 
-impl ElectionInputs<'_> {
+impl AppLeaderElectionInputs<'_> {
     /// The application members to which `leader` could hand over leadership now. Empty if the leader has no reason to
     /// step down, or must wait for its followers first.
     fn successor_candidates(self, leader: PodId, ctx: &Ctx<'_>) -> Vec<PodId> {

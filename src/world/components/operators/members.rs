@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{QuorumCount, RandomSampler, is_serving_peers};
+use super::{QuorumCount, RandomSampler, is_pod_up_and_reachable};
 use crate::base::{Collect, Span, Time};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
@@ -20,7 +20,7 @@ const MIN_MEMBERS_FOR_FOLLOWER_PDB: usize = 3;
 
 /// One member of a replicated application, such as a database instance. It outlives the pods that run it.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Member {
+pub(super) struct ReplicatedAppMember {
     app: AppId,
     holds_data: bool,
     is_voter: bool,
@@ -38,7 +38,7 @@ struct MemberProcess {
     is_stopping: bool,
 }
 
-impl Member {
+impl ReplicatedAppMember {
     /// The member's pod, while its process is up.
     pub(super) fn pod(&self) -> Option<PodId> {
         self.process.map(|process| process.pod)
@@ -50,7 +50,7 @@ impl Member {
 
     /// Whether the member's data is in sync and its pod has been Ready since it started. Voting members sync quickly,
     /// so the readiness probe is the better estimate of when they can vote again.
-    fn has_rejoined(&self) -> bool {
+    fn is_in_sync_and_has_been_ready(&self) -> bool {
         self.is_in_sync() && self.process.is_some_and(|process| process.has_been_ready)
     }
 
@@ -60,7 +60,7 @@ impl Member {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct AppMembers(Vec<Member>);
+pub(super) struct AppMembers(Vec<ReplicatedAppMember>);
 
 impl AppMembers {
     /// Creates one application member for each replica of the replicated application's workloads. No member is running
@@ -68,7 +68,7 @@ impl AppMembers {
     pub(super) fn new(application: &ReplicatedApp, ctx: &Ctx<'_>) -> AppMembers {
         let of_workload = |app: AppId| {
             let (holds_data, votes) = (application.members.contains(&app), application.voters.contains(&app));
-            let member = Member { app, holds_data, is_voter: votes, node: None, process: None };
+            let member = ReplicatedAppMember { app, holds_data, is_voter: votes, node: None, process: None };
             std::iter::repeat_n(member, ctx.spec.apps[app].replicas as usize)
         };
         AppMembers(application.workloads().flat_map(of_workload).collect())
@@ -78,23 +78,23 @@ impl AppMembers {
         self.0.len()
     }
 
-    pub(super) fn find_by_pod(&self, pod: PodId) -> Option<&Member> {
+    pub(super) fn find_by_pod(&self, pod: PodId) -> Option<&ReplicatedAppMember> {
         self.0.iter().find(|member| member.pod() == Some(pod))
     }
 
     pub(super) fn running_pods_of(&self, app: AppId) -> impl Iterator<Item = PodId> {
-        self.0.iter().filter(move |member| member.app == app).filter_map(Member::pod)
+        self.0.iter().filter(move |member| member.app == app).filter_map(ReplicatedAppMember::pod)
     }
 
     pub(super) fn leader_candidates(&self) -> impl Iterator<Item = PodId> {
         self.0
             .iter()
             .filter(|member| member.holds_data && member.is_in_sync() && !member.is_stopping())
-            .filter_map(Member::pod)
+            .filter_map(ReplicatedAppMember::pod)
     }
 
     pub(super) fn is_in_sync(&self, pod: PodId) -> bool {
-        self.find_by_pod(pod).is_some_and(Member::is_in_sync)
+        self.find_by_pod(pod).is_some_and(ReplicatedAppMember::is_in_sync)
     }
 
     pub(super) fn mark_stopping(&mut self, pod: PodId) {
@@ -115,11 +115,11 @@ impl AppMembers {
         ctx: &mut Ctx<'_>,
     ) {
         for member in &mut self.0 {
-            member.process.take_if(|process| !is_serving_peers(process.pod, ctx));
+            member.process.take_if(|process| !is_pod_up_and_reachable(process.pod, ctx));
         }
-        let known = self.0.iter().filter_map(Member::pod).collect_set();
+        let known = self.0.iter().filter_map(ReplicatedAppMember::pod).collect_set();
         let pods = application.workloads().flat_map(|app| ctx.store.pods_of(app)).copied();
-        for pod in pods.filter(|pod| !known.contains(pod) && is_serving_peers(*pod, ctx)) {
+        for pod in pods.filter(|pod| !known.contains(pod) && is_pod_up_and_reachable(*pod, ctx)) {
             self.add_member_process(pod, application, sampler, ctx);
         }
         for process in self.0.iter_mut().filter_map(|member| member.process.as_mut()) {
@@ -162,13 +162,13 @@ impl AppMembers {
     pub(super) fn voter_quorum_count(
         &self,
         application: &ReplicatedApp,
-        stays_up: impl Fn(&Member) -> bool,
+        stays_up: impl Fn(&ReplicatedAppMember) -> bool,
     ) -> Option<QuorumCount> {
         let voters = self.0.iter().filter(|member| member.is_voter);
         // If the application requires a minimum of in-sync data copies, its voting members replicate only metadata.
         // Metadata syncs quickly, so a voter counts as soon as its process runs.
-        let can_vote = |member: &&Member| {
-            if application.min_in_sync > 0 { member.process.is_some() } else { member.has_rejoined() }
+        let can_vote = |member: &&ReplicatedAppMember| {
+            if application.min_in_sync > 0 { member.process.is_some() } else { member.is_in_sync_and_has_been_ready() }
         };
         let (all, up) =
             (voters.clone().count() as u32, voters.filter(can_vote).filter(|member| stays_up(member)).count() as u32);
@@ -180,7 +180,7 @@ impl AppMembers {
     fn in_sync_copy_quorum(
         &self,
         application: &ReplicatedApp,
-        stays_up: impl Fn(&Member) -> bool,
+        stays_up: impl Fn(&ReplicatedAppMember) -> bool,
     ) -> Option<QuorumCount> {
         let holders = || self.0.iter().filter(|member| member.holds_data);
         let all = failure_domain_count(holders(), application);
@@ -196,14 +196,14 @@ impl AppMembers {
     pub(super) fn quorum_closest_to_loss(
         &self,
         application: &ReplicatedApp,
-        stays_up: impl Fn(&Member) -> bool,
+        stays_up: impl Fn(&ReplicatedAppMember) -> bool,
     ) -> Option<QuorumCount> {
         let both = [self.in_sync_copy_quorum(application, &stays_up), self.voter_quorum_count(application, &stays_up)];
         both.into_iter().flatten().min_by_key(|count| count.tolerable_failures())
     }
 
     /// The number of pods that are Ready in Kubernetes while the application is still starting or syncing its data.
-    pub(super) fn ready_but_lagging_count(&self, application: &ReplicatedApp, ctx: &Ctx<'_>) -> u32 {
+    pub(super) fn ready_but_out_of_sync_pod_count(&self, application: &ReplicatedApp, ctx: &Ctx<'_>) -> u32 {
         let is_lagging = |pod: &&PodId| {
             let object = ctx.store.pods().now(**pod);
             object.is_healthy() && object.node.is_some_and(|node| ctx.net.reaches(node)) && !self.is_in_sync(**pod)
@@ -243,12 +243,13 @@ impl AppMembers {
         application: &ReplicatedApp,
         ctx: &Ctx<'_>,
     ) -> Vec<PdbDecision> {
-        let is_healthy = |member: &Member| member.pod().is_some_and(|pod| ctx.store.pods().now(pod).is_healthy());
-        let unavailable: Vec<&Member> =
+        let is_healthy =
+            |member: &ReplicatedAppMember| member.pod().is_some_and(|pod| ctx.store.pods().now(pod).is_healthy());
+        let unavailable: Vec<&ReplicatedAppMember> =
             self.0.iter().filter(|member| !(member.is_in_sync() && is_healthy(member))).collect();
         let select = |pod: PodId| {
             let node = ctx.store.pods().now(pod).node;
-            let is_elsewhere = |member: &&Member| match application.spreads_over_nodes {
+            let is_elsewhere = |member: &&ReplicatedAppMember| match application.spreads_over_nodes {
                 true => member.node != node,
                 false => member.pod() != Some(pod),
             };
@@ -260,7 +261,10 @@ impl AppMembers {
 
 /// The number of failure domains among `members`: their distinct nodes if copies are spread over nodes, otherwise one
 /// per member. A member that has never run counts as its own domain.
-fn failure_domain_count<'m>(members: impl Iterator<Item = &'m Member>, application: &ReplicatedApp) -> u32 {
+fn failure_domain_count<'m>(
+    members: impl Iterator<Item = &'m ReplicatedAppMember>,
+    application: &ReplicatedApp,
+) -> u32 {
     let (mut nodes, mut own_domains) = (BTreeSet::new(), 0);
     for member in members {
         match member.node.filter(|_| application.spreads_over_nodes) {

@@ -22,7 +22,7 @@ use crate::world::messages::fact::Fact;
 use crate::world::purpose::Purpose;
 use crate::world::spec::{EvictionHook, EvictionHookResponse, PodHealth, ReplicatedApp};
 use crate::world::store::ApiError;
-use application::ApplicationState;
+use application::ReplicatedAppState;
 
 /// Reserved actor id that marks an `Event::Actor` as a timer of a Kubernetes operator, because a new `Event` variant
 /// would break the public API. There is one timer per replicated application, then one per eviction webhook.
@@ -69,7 +69,7 @@ impl RandomSampler {
 }
 
 /// Whether the pod's process is running and reachable by its peers, regardless of the pod's status in the API.
-fn is_serving_peers(pod: PodId, ctx: &Ctx<'_>) -> bool {
+fn is_pod_up_and_reachable(pod: PodId, ctx: &Ctx<'_>) -> bool {
     ctx.serving.answers(pod)
         && ctx.store.pods().now(pod).node.is_some_and(|node| ctx.net.reaches(node))
         && ctx.store.pod_health(pod) == PodHealth::Ready
@@ -89,7 +89,7 @@ pub(crate) fn initial_leader_pod(application: &ReplicatedApp, ctx: &Ctx<'_>) -> 
 /// `ClusterLayout` lists them.
 #[derive(Clone, Debug)]
 pub(crate) struct Operators {
-    pub(crate) applications: Vec<ApplicationState>,
+    pub(crate) applications: Vec<ReplicatedAppState>,
     /// For each eviction webhook, the pods whose eviction it has seen, oldest first.
     intercepted_pods: Vec<Vec<PodId>>,
     /// The pod evictions that admission webhooks have denied, as (webhook, pod).
@@ -104,7 +104,7 @@ impl Operators {
     pub(crate) fn new(ctx: &mut Ctx<'_>) -> Operators {
         let layout = &ctx.store.layout().operators;
         Operators {
-            applications: layout.applications.iter().map(|it| ApplicationState::new(it, ctx)).collect(),
+            applications: layout.applications.iter().map(|it| ReplicatedAppState::new(it, ctx)).collect(),
             intercepted_pods: vec![Vec::new(); layout.eviction_hooks.len()],
             denied_evictions: BTreeSet::new(),
             timers: vec![None; layout.applications.len() + layout.eviction_hooks.len()],
@@ -166,7 +166,7 @@ impl Operators {
 
     /// Runs one reconciliation of the operator whose webhook, number `hook_index`, intercepts pod evictions. Returns a
     /// pod that someone tried to evict and that the operator can now safely delete, if any.
-    pub(crate) fn reconcile_eviction_hook(&mut self, hook_index: usize, ctx: &mut Ctx<'_>) -> Option<PodId> {
+    pub(crate) fn reconcile_intercepted_evictions(&mut self, hook_index: usize, ctx: &mut Ctx<'_>) -> Option<PodId> {
         self.intercepted_pods[hook_index].retain(|pod| ctx.store.pods().now(*pod).is_live());
         if !self.intercepted_pods[hook_index].is_empty() {
             self.schedule_reconciliation(hook_index, &ctx.store.layout().operators.eviction_hooks[hook_index], ctx);

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{QuorumCount, RandomSampler, is_serving_peers};
+use super::{QuorumCount, RandomSampler, is_pod_up_and_reachable};
 use crate::base::{Collect, Span, Time};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::effects::Ctx;
@@ -61,7 +61,7 @@ struct StorageNodes(BTreeMap<NodeId, StorageNode>);
 impl StorageNodes {
     fn from_serving_pods(application: &ReplicatedApp, ctx: &Ctx<'_>) -> StorageNodes {
         let mut hosts = BTreeMap::new();
-        for pod in ctx.store.pods_of(application.app).iter().filter(|pod| is_serving_peers(**pod, ctx)) {
+        for pod in ctx.store.pods_of(application.app).iter().filter(|pod| is_pod_up_and_reachable(**pod, ctx)) {
             let object = ctx.store.pods().now(*pod);
             let Some(node) = object.node else { continue };
             let is_cordoned = ctx.store.nodes().now(node).unschedulable;
@@ -125,7 +125,7 @@ impl ReplicatedVolumes {
         ctx: &Ctx<'_>,
     ) {
         let hosts = StorageNodes::from_serving_pods(application, ctx);
-        let planner = VolumeCopyPlanner { application, hosts: &hosts, replace_after: self.replace_after };
+        let planner = VolumeCopyStateMachine { application, hosts: &hosts, replace_after: self.replace_after };
         for copies in &mut self.copies_by_volume {
             let mut index = 0;
             while index < copies.len() {
@@ -165,7 +165,7 @@ impl ReplicatedVolumes {
         match application.pdb {
             OperatorPdbPolicy::None | OperatorPdbPolicy::ByRole => Vec::new(),
             OperatorPdbPolicy::PerNode(policy) => {
-                let needed = self.nodes_keeping_storage_pdb(policy, application, &hosts, ctx);
+                let needed = self.nodes_needing_pdb_while_cordoned(policy, application, &hosts, ctx);
                 let has_pdb = |node: NodeId| !ctx.store.nodes().now(node).unschedulable || needed.contains(&node);
                 placed.filter(|it| has_pdb(it.1)).map(|(pod, _)| PdbDecision { pod, is_protected: true }).collect()
             }
@@ -182,7 +182,7 @@ impl ReplicatedVolumes {
 
     /// The nodes whose storage pod stays protected by a PodDisruptionBudget even when the node is cordoned: those where
     /// a pod uses a volume, and those with a volume copy that the drain policy `policy` protects.
-    fn nodes_keeping_storage_pdb(
+    fn nodes_needing_pdb_while_cordoned(
         &self,
         policy: LastVolumeCopyPolicy,
         application: &ReplicatedApp,
@@ -206,13 +206,13 @@ impl ReplicatedVolumes {
 }
 
 /// Decides when each copy of a replicated volume fails, is rebuilt or moves to another node.
-struct VolumeCopyPlanner<'a> {
+struct VolumeCopyStateMachine<'a> {
     application: &'a ReplicatedApp,
     hosts: &'a StorageNodes,
     replace_after: Span,
 }
 
-impl VolumeCopyPlanner<'_> {
+impl VolumeCopyStateMachine<'_> {
     /// The next state of the volume copy `copies[copy_index]`, which is unchanged if no transition is due.
     fn next_copy_state(
         &self,

@@ -4,7 +4,7 @@
 //! until it is removed, but not for topology spread (`podtopologyspread/common.go`).
 
 use super::cached_node::{CachedNode, StaticNodeInfo};
-use super::classes::{PodClassScores, ScoresByPodClass};
+use super::classes::{NodeScoreCache, NodeScoresForEquivalentPods};
 use super::pod_counts::WorkloadPodCounts;
 use super::search_order::NodeSearchOrder;
 use crate::base::{Id, IdVec};
@@ -24,26 +24,26 @@ struct CachedPod {
 /// A `CachedPod` in 4 bytes, because every pod ever created has one. Highest bit first: non-terminating, assumed, node
 /// id.
 #[derive(Clone, Copy, Debug)]
-struct PackedPod(u32);
+struct PackedCachedPod(u32);
 
-impl PackedPod {
+impl PackedCachedPod {
     const NON_TERMINATING_BIT: u32 = 1 << 31;
-    const ASSUMED_ON_NODE_BIT: u32 = 1 << 30;
+    const ASSUMED_POD_BIT: u32 = 1 << 30;
     /// Sentinel for "no node". No run has this many nodes.
-    const NO_NODE: u32 = PackedPod::ASSUMED_ON_NODE_BIT - 1;
+    const NO_NODE: u32 = PackedCachedPod::ASSUMED_POD_BIT - 1;
 
-    fn pack(pod: CachedPod) -> PackedPod {
-        let node = pod.node.map_or(PackedPod::NO_NODE, |node| node.0.min(PackedPod::NO_NODE));
-        let live = u32::from(pod.non_terminating) * PackedPod::NON_TERMINATING_BIT;
-        let assumed = u32::from(pod.assumed) * PackedPod::ASSUMED_ON_NODE_BIT;
-        PackedPod(node | live | assumed)
+    fn pack(pod: CachedPod) -> PackedCachedPod {
+        let node = pod.node.map_or(PackedCachedPod::NO_NODE, |node| node.0.min(PackedCachedPod::NO_NODE));
+        let live = u32::from(pod.non_terminating) * PackedCachedPod::NON_TERMINATING_BIT;
+        let assumed = u32::from(pod.assumed) * PackedCachedPod::ASSUMED_POD_BIT;
+        PackedCachedPod(node | live | assumed)
     }
     fn unpack(self) -> CachedPod {
-        let node = self.0 & PackedPod::NO_NODE;
+        let node = self.0 & PackedCachedPod::NO_NODE;
         CachedPod {
-            node: (node != PackedPod::NO_NODE).then_some(NodeId(node)),
-            non_terminating: self.0 & PackedPod::NON_TERMINATING_BIT != 0,
-            assumed: self.0 & PackedPod::ASSUMED_ON_NODE_BIT != 0,
+            node: (node != PackedCachedPod::NO_NODE).then_some(NodeId(node)),
+            non_terminating: self.0 & PackedCachedPod::NON_TERMINATING_BIT != 0,
+            assumed: self.0 & PackedCachedPod::ASSUMED_POD_BIT != 0,
         }
     }
 }
@@ -51,10 +51,10 @@ impl PackedPod {
 #[derive(Clone, Debug)]
 pub(super) struct SchedulerCache {
     pub(super) nodes: Vec<CachedNode>,
-    pods: IdVec<PodId, PackedPod>,
+    pods: IdVec<PodId, PackedCachedPod>,
     pod_counts: IdVec<AppId, WorkloadPodCounts>,
     pub(super) search_order: NodeSearchOrder,
-    classes: ScoresByPodClass,
+    classes: NodeScoreCache,
 }
 
 impl SchedulerCache {
@@ -64,7 +64,7 @@ impl SchedulerCache {
             pods: IdVec::new(),
             pod_counts: ctx.spec.apps.iter().map(|_| WorkloadPodCounts::default()).collect(),
             search_order: NodeSearchOrder::default(),
-            classes: ScoresByPodClass::new(ctx, taint_weight),
+            classes: NodeScoreCache::new(ctx, taint_weight),
         }
     }
     pub(super) fn pod_counts(&self, app: AppId) -> &WorkloadPodCounts {
@@ -78,7 +78,8 @@ impl SchedulerCache {
     pub(super) fn add_new_nodes(&mut self, node_infos: &IdVec<NodeId, StaticNodeInfo>) {
         let known = self.nodes.len();
         if known < node_infos.len() {
-            self.nodes.extend(node_infos.iter().skip(known).map(|info| CachedNode::empty_in(info.location.zone)));
+            self.nodes
+                .extend(node_infos.iter().skip(known).map(|info| CachedNode::unregistered_in_zone(info.location.zone)));
         }
     }
 
@@ -155,8 +156,8 @@ impl SchedulerCache {
         self.classes.refresh_scores(app, &self.nodes, node_infos, ctx);
     }
     /// The node feasibility and scores for a workload's pods, as of the last `refresh_scores`.
-    pub(super) fn pod_class(&self, app: AppId) -> &PodClassScores {
-        self.classes.class_of(app)
+    pub(super) fn node_scores_for_workload(&self, app: AppId) -> &NodeScoresForEquivalentPods {
+        self.classes.scores_for_workload(app)
     }
 
     fn cached_pod(&self, pod: PodId) -> CachedPod {
@@ -165,7 +166,7 @@ impl SchedulerCache {
 
     fn set_cached_pod(&mut self, pod: PodId, app: AppId, new: CachedPod, ctx: &Ctx<'_>) {
         let old = self.cached_pod(pod);
-        *self.pods.entry(pod, PackedPod::pack(CachedPod::default())) = PackedPod::pack(new);
+        *self.pods.entry(pod, PackedCachedPod::pack(CachedPod::default())) = PackedCachedPod::pack(new);
         if (old.node, old.non_terminating) == (new.node, new.non_terminating) {
             return;
         }

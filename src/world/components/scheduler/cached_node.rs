@@ -25,7 +25,7 @@ pub(super) struct CachedNode {
 
 impl CachedNode {
     /// Creates the scheduler's entry for a machine in `zone` that has no Node object and no pods yet.
-    pub(super) fn empty_in(zone: ZoneId) -> CachedNode {
+    pub(super) fn unregistered_in_zone(zone: ZoneId) -> CachedNode {
         CachedNode {
             zone,
             requested_cpu: 0,
@@ -51,7 +51,7 @@ impl CachedNode {
 
 /// Returns the scheduler filter that rejects the workload's pods due to the node's cordon, taints or labels, if any.
 #[inline]
-pub(super) fn cordon_taint_or_label_filter(
+pub(super) fn rejection_by_cordon_taint_or_label(
     spec: &Spec,
     layout: &ClusterLayout,
     app: AppId,

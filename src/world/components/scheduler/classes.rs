@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::cached_node::{CachedNode, StaticNodeInfo, cordon_taint_or_label_filter, insufficient_resource};
+use super::cached_node::{CachedNode, StaticNodeInfo, insufficient_resource, rejection_by_cordon_taint_or_label};
 use super::scores::NodeBlockScores;
 use crate::base::id_set::{IDS_PER_BITSET_WORD, word_index_and_bit_mask};
 use crate::base::{Id, IdSet, IdVec};
@@ -14,13 +14,13 @@ use crate::world::spec::AppSpec;
 /// Maximum score of one plugin. Source: `framework.MaxNodeScore`.
 pub(super) const MAX_NODE_SCORE: i64 = 100;
 /// Number of nodes that debug builds rescore for each pod to verify the cache. Larger clusters are checked in rotation.
-const NODE_SCORES_VERIFIED_IN_DEBUG_BUILDS: usize = 64;
+const DEBUG_SCORE_CHECK_NODE_COUNT: usize = 64;
 
 /// The scheduler's cached node scores. Workloads whose pods have the same resource requests and node constraints form
 /// one class and share their scores.
 #[derive(Clone, Debug)]
-pub(super) struct ScoresByPodClass {
-    classes: Vec<PodClassScores>,
+pub(super) struct NodeScoreCache {
+    classes: Vec<NodeScoresForEquivalentPods>,
     class_index_by_app: IdVec<AppId, usize>,
     /// Weight of the score that favours nodes without a PreferNoSchedule taint.
     taint_weight: i32,
@@ -30,7 +30,7 @@ pub(super) struct ScoresByPodClass {
 
 /// Cached node feasibility and scores for the pods that have the same requests and node constraints.
 #[derive(Clone, Debug, Default)]
-pub(super) struct PodClassScores {
+pub(super) struct NodeScoresForEquivalentPods {
     /// Each node's scheduler score for one more pod with these requests and node constraints, in blocks of 64 nodes.
     scores: Vec<NodeBlockScores>,
     /// Nodes that changed since they were scored. `stale_node_set` holds the same nodes as a set.
@@ -38,9 +38,9 @@ pub(super) struct PodClassScores {
     stale_node_set: IdSet<NodeId>,
 }
 
-impl ScoresByPodClass {
+impl NodeScoreCache {
     /// Groups the workloads into classes with equal requests and node constraints. No node is scored yet.
-    pub(super) fn new(ctx: &Ctx<'_>, taint_weight: i32) -> ScoresByPodClass {
+    pub(super) fn new(ctx: &Ctx<'_>, taint_weight: i32) -> NodeScoreCache {
         let mut class_by_key = BTreeMap::new();
         let mut of_app = IdVec::new();
         for (id, app) in ctx.spec.apps.entries() {
@@ -49,8 +49,8 @@ impl ScoresByPodClass {
             let next = class_by_key.len();
             of_app.push(*class_by_key.entry(key).or_insert(next));
         }
-        let classes = vec![PodClassScores::default(); class_by_key.len()];
-        ScoresByPodClass { classes, class_index_by_app: of_app, taint_weight, refresh_count: 0 }
+        let classes = vec![NodeScoresForEquivalentPods::default(); class_by_key.len()];
+        NodeScoreCache { classes, class_index_by_app: of_app, taint_weight, refresh_count: 0 }
     }
 
     /// Marks a node's cached score as stale for every class of pods.
@@ -62,7 +62,7 @@ impl ScoresByPodClass {
     }
 
     /// The node feasibility and scores for a workload's pods, as of the last `refresh_scores`.
-    pub(super) fn class_of(&self, app: AppId) -> &PodClassScores {
+    pub(super) fn scores_for_workload(&self, app: AppId) -> &NodeScoresForEquivalentPods {
         &self.classes[self.class_index_by_app[app]]
     }
 
@@ -78,7 +78,7 @@ impl ScoresByPodClass {
         let compute_score = |node: NodeId| {
             let cached_node = Some(&nodes[node.index()]).filter(|cached_node| cached_node.exists)?;
             let node_info = &node_infos[node];
-            if cordon_taint_or_label_filter(ctx.spec, layout, app, cached_node, node_info).is_some()
+            if rejection_by_cordon_taint_or_label(ctx.spec, layout, app, cached_node, node_info).is_some()
                 || insufficient_resource(workload, cached_node, node_info).is_some()
             {
                 return None;
@@ -97,9 +97,9 @@ impl ScoresByPodClass {
         }
         if cfg!(debug_assertions) {
             self.refresh_count += 1;
-            let from = self.refresh_count % nodes.len().div_ceil(NODE_SCORES_VERIFIED_IN_DEBUG_BUILDS).max(1)
-                * NODE_SCORES_VERIFIED_IN_DEBUG_BUILDS;
-            for node in (from..nodes.len()).take(NODE_SCORES_VERIFIED_IN_DEBUG_BUILDS).map(NodeId::from_index) {
+            let from = self.refresh_count % nodes.len().div_ceil(DEBUG_SCORE_CHECK_NODE_COUNT).max(1)
+                * DEBUG_SCORE_CHECK_NODE_COUNT;
+            for node in (from..nodes.len()).take(DEBUG_SCORE_CHECK_NODE_COUNT).map(NodeId::from_index) {
                 let (word, bit) = word_index_and_bit_mask(node);
                 assert_eq!(
                     class.scores[word].score_of(bit),
@@ -111,8 +111,8 @@ impl ScoresByPodClass {
     }
 }
 
-impl PodClassScores {
-    pub(super) fn block_scores(&self, block_index: usize) -> &NodeBlockScores {
+impl NodeScoresForEquivalentPods {
+    pub(super) fn scores_of_node_block(&self, block_index: usize) -> &NodeBlockScores {
         &self.scores[block_index]
     }
 }

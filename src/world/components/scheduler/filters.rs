@@ -3,15 +3,15 @@
 //! Source: plugins under `pkg/scheduler/framework/plugins`.
 
 use super::cache::SchedulerCache;
-use super::cached_node::{CachedNode, StaticNodeInfo, cordon_taint_or_label_filter, insufficient_resource};
+use super::cached_node::{CachedNode, StaticNodeInfo, insufficient_resource, rejection_by_cordon_taint_or_label};
 use super::unschedulable::{Filter, Unschedulable};
 use super::volume_affinity::VolumeAffinity;
 use crate::base::{Id, IdVec};
 use crate::world::ids::{AppId, NodeId};
 use crate::world::messages::effects::Ctx;
 use crate::world::spec::{
-    ClusterLayout, ClusterView, NodeLocation, PodCount, PodSchedulingRules, SchedulingConflict, SchedulingRuleFilter,
-    Spec,
+    ClusterLayout, ClusterView, NodeLocation, PodSchedulingRules, SchedulingConflict, SchedulingRuleFilter, Spec,
+    WorkloadPodsOnNode,
 };
 
 #[derive(Clone, Copy)]
@@ -30,14 +30,14 @@ impl ClusterView for CacheSnapshot<'_> {
         self.node_infos[node].location
     }
     #[inline]
-    fn pod_count(&self, app: AppId, node: NodeId) -> PodCount {
-        let (all, live) = self.cache.pod_counts(app).total_and_non_terminating_on(node);
-        PodCount { total: all, non_terminating: live }
+    fn pod_count(&self, app: AppId, node: NodeId) -> WorkloadPodsOnNode {
+        let (all, live) = self.cache.pod_counts(app).total_and_non_terminating_pods_on(node);
+        WorkloadPodsOnNode { total: all, non_terminating: live }
     }
 }
 
 /// All scheduler filter plugins, prepared for scheduling one pod.
-pub(super) struct Filters<'a> {
+pub(super) struct PodSchedulingFilters<'a> {
     app: AppId,
     spec: &'a Spec,
     layout: &'a ClusterLayout,
@@ -46,7 +46,7 @@ pub(super) struct Filters<'a> {
     volume: VolumeAffinity,
 }
 
-impl<'a> Filters<'a> {
+impl<'a> PodSchedulingFilters<'a> {
     pub(super) fn new(
         app: AppId,
         volume: VolumeAffinity,
@@ -56,7 +56,7 @@ impl<'a> Filters<'a> {
     ) -> Self {
         let (spec, layout) = (ctx.spec, ctx.store.layout());
         let pod_filter = SchedulingRuleFilter::new(spec, layout, app, rules, snapshot);
-        Filters { app, spec, layout, snapshot, pod_filter, volume }
+        PodSchedulingFilters { app, spec, layout, snapshot, pod_filter, volume }
     }
 
     /// Whether the filters' result depends only on the node itself, so that the cached feasibility of the node is
@@ -79,7 +79,7 @@ impl<'a> Filters<'a> {
                 SchedulingConflict::Affinity => Filter::Affinity,
             })
         };
-        cordon_taint_or_label_filter(self.spec, self.layout, self.app, cached_node, node_info)
+        rejection_by_cordon_taint_or_label(self.spec, self.layout, self.app, cached_node, node_info)
             .or_else(|| self.volume.rejecting_filter(node, node_info))
             .or_else(|| insufficient_resource(&self.spec.apps[self.app], cached_node, node_info))
             .or_else(by_other_pods)
@@ -100,14 +100,14 @@ impl<'a> Filters<'a> {
 }
 
 /// The nodes, in search order, that would take a pod of this workload if they had enough free capacity.
-pub(super) fn nodes_lacking_capacity(
+pub(super) fn nodes_feasible_ignoring_capacity(
     app: AppId,
     volume_affinity: VolumeAffinity,
     snapshot: CacheSnapshot<'_>,
     ctx: &Ctx<'_>,
 ) -> Vec<NodeId> {
     let rules = ctx.store.layout().pod_rules(ctx.spec, app);
-    let filters = Filters::new(app, volume_affinity, &rules, snapshot, ctx);
+    let filters = PodSchedulingFilters::new(app, volume_affinity, &rules, snapshot, ctx);
     let passes_if_empty = |node: &NodeId| {
         let empty =
             CachedNode { requested_cpu: 0, requested_memory: 0, pod_count: 0, ..snapshot.cache.nodes[node.index()] };
@@ -129,7 +129,7 @@ pub(super) fn check_daemon_pod_fits(
     let workload = &ctx.spec.apps[app];
     let mut reasons = Unschedulable { nodes: cache.search_order.len() as u32, ..Unschedulable::default() };
     (1..reasons.nodes).for_each(|_| reasons.count_rejection(Filter::Pool));
-    let has_pod_on_node = cache.pod_counts(app).total_and_non_terminating_on(node).0 > 0;
+    let has_pod_on_node = cache.pod_counts(app).total_and_non_terminating_pods_on(node).0 > 0;
     let rejection = match cache.nodes.get(node.index()).filter(|record| record.exists) {
         None => Some(Filter::Pool),
         Some(record) => insufficient_resource(workload, record, &node_infos[node])

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::cache::SchedulerCache;
-use super::cached_node::{StaticNodeInfo, cordon_taint_or_label_filter, insufficient_resource};
-use super::filters::{CacheSnapshot, check_daemon_pod_fits, nodes_lacking_capacity};
+use super::cached_node::{StaticNodeInfo, insufficient_resource, rejection_by_cordon_taint_or_label};
+use super::filters::{CacheSnapshot, check_daemon_pod_fits, nodes_feasible_ignoring_capacity};
 use super::node_picker::NodePicker;
 use super::queue::SchedulingQueue;
 use super::unschedulable::Unschedulable;
@@ -168,7 +168,7 @@ impl Scheduler {
     ) -> Result<NodeId, Unschedulable> {
         let (app, snapshot) = (ctx.store.pods().app(pod), CacheSnapshot { cache: &self.cache, node_infos });
         if let Some(node) = self.nominated_node(pod)
-            && nodes_lacking_capacity(app, VolumeAffinity::for_pod(pod, ctx), snapshot, ctx).contains(&node)
+            && nodes_feasible_ignoring_capacity(app, VolumeAffinity::for_pod(pod, ctx), snapshot, ctx).contains(&node)
             && insufficient_resource(&ctx.spec.apps[app], &self.cache.nodes[node.index()], &node_infos[node]).is_none()
         {
             return Ok(node);
@@ -246,7 +246,7 @@ impl Scheduler {
         let snapshot = CacheSnapshot { cache: &self.cache, node_infos };
         let nodes = match ctx.store.daemon_node(pod, ctx.spec) {
             Some(node) => vec![node],
-            None => nodes_lacking_capacity(app, VolumeAffinity::for_pod(pod, ctx), snapshot, ctx),
+            None => nodes_feasible_ignoring_capacity(app, VolumeAffinity::for_pod(pod, ctx), snapshot, ctx),
         };
         let Some(found) =
             preemption::pick_preemption_target(pod, attempt, nodes, &self.cache, node_infos, self.watch_cursor, ctx)
@@ -295,7 +295,7 @@ impl Scheduler {
             let Some(updated_nodes) = updated_nodes else { return true };
             let (app, layout) = (store.pods().app(pod), store.layout());
             let admits = |node: &NodeId| {
-                cordon_taint_or_label_filter(spec, layout, app, &cached_nodes[node.index()], &node_infos[*node])
+                rejection_by_cordon_taint_or_label(spec, layout, app, &cached_nodes[node.index()], &node_infos[*node])
                     .is_none()
             };
             updated_nodes.iter().any(admits)

@@ -6,8 +6,8 @@ use std::ops::Range;
 
 use super::cache::SchedulerCache;
 use super::cached_node::StaticNodeInfo;
-use super::classes::{MAX_NODE_SCORE, PodClassScores};
-use super::filters::{CacheSnapshot, Filters};
+use super::classes::{MAX_NODE_SCORE, NodeScoresForEquivalentPods};
+use super::filters::{CacheSnapshot, PodSchedulingFilters};
 use super::pod_counts::WorkloadPodCounts;
 use super::search_order::{NodeBitmask, NodeSearchOrder};
 use super::unschedulable::Unschedulable;
@@ -26,7 +26,7 @@ const MIN_FEASIBLE_NODES_TO_FIND: usize = 100;
 /// `numFeasibleNodesToFind`.
 const BASE_PERCENTAGE_OF_NODES_TO_SCORE: usize = 50;
 const MIN_FEASIBLE_NODES_PERCENT: usize = 5;
-const NODES_PER_SCORING_PERCENT_DECREASE: usize = 125;
+const NODES_PER_PERCENT_FEWER_NODES_SCORED: usize = 125;
 /// Weight of the topology spread score. Source: `algorithmprovider/registry.go`.
 const TOPOLOGY_SPREAD_WEIGHT: i32 = 2;
 /// Soft default constraints: `maxSkew` 3 over hosts and 5 over zones. Source: `podtopologyspread/plugin.go`.
@@ -39,7 +39,7 @@ fn feasible_nodes_to_find(nodes: usize) -> usize {
         return nodes;
     }
     let percent = BASE_PERCENTAGE_OF_NODES_TO_SCORE
-        .saturating_sub(nodes / NODES_PER_SCORING_PERCENT_DECREASE)
+        .saturating_sub(nodes / NODES_PER_PERCENT_FEWER_NODES_SCORED)
         .max(MIN_FEASIBLE_NODES_PERCENT);
     (nodes * percent / 100).max(MIN_FEASIBLE_NODES_TO_FIND)
 }
@@ -96,14 +96,16 @@ impl NodePicker {
         let (volume, name) = (VolumeAffinity::for_pod(pod, ctx), ctx.store.pods().name(pod));
         cache.refresh_scores(app, node_infos, ctx);
         let rules = ctx.store.layout().pod_rules(ctx.spec, app);
-        let filters = Filters::new(app, volume, &rules, CacheSnapshot { cache, node_infos }, ctx);
-        let (class, pod_counts) = (cache.pod_class(app), cache.pod_counts(app));
+        let filters = PodSchedulingFilters::new(app, volume, &rules, CacheSnapshot { cache, node_infos }, ctx);
+        let (class, pod_counts) = (cache.node_scores_for_workload(app), cache.pod_counts(app));
         let (start, cache_suffices) =
             (self.next_start_index % cache.search_order.len().max(1), filters.result_depends_only_on_node());
         let fits = |node: &NodeId| filters.rejecting_filter(*node).is_none();
         let feasible_in_block = |block: NodeBitmask| {
-            let open =
-                NodeBitmask { bits: block.bits & class.block_scores(block.block_index).feasible_mask(), ..block };
+            let open = NodeBitmask {
+                bits: block.bits & class.scores_of_node_block(block.block_index).feasible_mask(),
+                ..block
+            };
             if cache_suffices {
                 open.bits
             } else {
@@ -125,7 +127,7 @@ impl NodePicker {
         let break_tie = |ties: usize| ctx.draw(Purpose::SchedulerTie, name, attempt).below(ties as u64) as usize;
         cache
             .search_order
-            .pick_nth_node(&mut self.feasible, start, break_tie)
+            .pick_node_in_search_order(&mut self.feasible, start, break_tie)
             .ok_or_else(|| filters.unschedulable_reasons())
     }
 
@@ -172,7 +174,7 @@ impl NodePicker {
         feasible_mask: impl Fn(NodeBitmask) -> u64,
     ) -> usize {
         let mut found = 0;
-        order.for_each_block(positions, |block| {
+        order.for_each_node_bitmask_in_range(positions, |block| {
             let fit = NodeBitmask { bits: feasible_mask(block), ..block };
             if fit.bits != 0 {
                 found += fit.len();
@@ -183,15 +185,15 @@ impl NodePicker {
     }
 
     /// Computes the scheduler's score of each feasible node, excluding topology spread.
-    fn score_nodes(&mut self, pod_counts: &WorkloadPodCounts, class: &PodClassScores, zones: usize) {
-        let count_values = pod_counts.distinct_pod_count_values();
+    fn score_nodes(&mut self, pod_counts: &WorkloadPodCounts, class: &NodeScoresForEquivalentPods, zones: usize) {
+        let count_values = pod_counts.max_pods_per_node_plus_one();
         self.candidates.clear();
         self.spread_scores.clear();
         self.spread_scores.resize(zones * count_values, TopologySpreadScore::default());
         for block in &self.feasible {
             pod_counts.group_nodes_by_pod_count(block.block_index, block.bits, |same_count, live| {
                 let spread_score_index = block.zone.index() * count_values + live as usize;
-                let (score, bits) = class.block_scores(block.block_index).best_score_and_nodes(same_count);
+                let (score, bits) = class.scores_of_node_block(block.block_index).best_score_and_nodes(same_count);
                 self.spread_scores[spread_score_index].fits = true;
                 let nodes = NodeBitmask { bits, ..*block };
                 self.candidates.push(EqualScoreNodes { nodes, score, spread_score_index });
@@ -203,7 +205,7 @@ impl NodePicker {
     /// are better, and each count is weighted by the logarithm of the number of domains. Source:
     /// `podtopologyspread/scoring.go`.
     fn score_spread(&mut self, pod_counts: &WorkloadPodCounts, feasible: usize) {
-        let count_values = pod_counts.distinct_pod_count_values();
+        let count_values = pod_counts.max_pods_per_node_plus_one();
         let zones =
             self.spread_scores.chunks(count_values).filter(|zone| zone.iter().any(|spread| spread.fits)).count();
         let host_weight = libm::log(feasible as f64 + 2.0);

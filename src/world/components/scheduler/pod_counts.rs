@@ -25,14 +25,11 @@ pub(super) struct WorkloadPodCounts {
 
 impl WorkloadPodCounts {
     #[inline]
-    pub(super) fn total_and_non_terminating_on(&self, node: NodeId) -> (u32, u32) {
+    pub(super) fn total_and_non_terminating_pods_on(&self, node: NodeId) -> (u32, u32) {
         let (word, bit) = word_index_and_bit_mask(node);
         let [low, high] = self.common_count_indices.get(word).copied().unwrap_or_default();
         let common_index = usize::from(low & bit != 0) + 2 * usize::from(high & bit != 0);
-        COMMON_PER_NODE_POD_COUNTS
-            .get(common_index)
-            .copied()
-            .unwrap_or_else(|| self.pod_counts_from_overflow_list(node))
+        COMMON_PER_NODE_POD_COUNTS.get(common_index).copied().unwrap_or_else(|| self.pod_counts_of_multi_pod_node(node))
     }
     /// Groups the nodes in `node_mask`, a bitmask over the `block_index`-th block of 64 node ids, by their number of
     /// the workload's non-terminating pods. Calls `visit` with each group's bitmask and pod count.
@@ -58,15 +55,15 @@ impl WorkloadPodCounts {
         }
     }
     #[inline(never)]
-    fn pod_counts_from_overflow_list(&self, node: NodeId) -> (u32, u32) {
-        self.search_overflow_list(node).map_or((0, 0), |index| self.overflow_list[index].1)
+    fn pod_counts_of_multi_pod_node(&self, node: NodeId) -> (u32, u32) {
+        self.binary_search_multi_pod_nodes(node).map_or((0, 0), |index| self.overflow_list[index].1)
     }
     pub(super) fn count_in_zone(&self, zone: ZoneId) -> u32 {
         self.count_by_zone.get(zone.index()).copied().unwrap_or(0)
     }
     /// Returns one more than the most pods of this workload that any node has had, which is the size of a table indexed
     /// by a node's pod count.
-    pub(super) fn distinct_pod_count_values(&self) -> usize {
+    pub(super) fn max_pods_per_node_plus_one(&self) -> usize {
         self.max_pods_per_node as usize + 1
     }
 
@@ -82,12 +79,12 @@ impl WorkloadPodCounts {
     }
 
     fn adjust_pod_counts(&mut self, node: NodeId, zone: ZoneId, total_delta: i32, non_terminating_delta: i32) {
-        let before = self.total_and_non_terminating_on(node);
+        let before = self.total_and_non_terminating_pods_on(node);
         let after =
             (before.0.saturating_add_signed(total_delta), before.1.saturating_add_signed(non_terminating_delta));
         let common_index = COMMON_PER_NODE_POD_COUNTS.iter().position(|common| *common == after);
         if common_index.is_none() || !COMMON_PER_NODE_POD_COUNTS.contains(&before) {
-            match (self.search_overflow_list(node), common_index) {
+            match (self.binary_search_multi_pod_nodes(node), common_index) {
                 (Ok(index), Some(_)) => drop(self.overflow_list.remove(index)),
                 (Ok(index), None) => self.overflow_list[index].1 = after,
                 (Err(index), _) => self.overflow_list.insert(index, (node, after)),
@@ -103,7 +100,7 @@ impl WorkloadPodCounts {
         self.max_pods_per_node = self.max_pods_per_node.max(after.0);
     }
 
-    fn search_overflow_list(&self, node: NodeId) -> Result<usize, usize> {
+    fn binary_search_multi_pod_nodes(&self, node: NodeId) -> Result<usize, usize> {
         self.overflow_list.binary_search_by_key(&node, |(node, _)| *node)
     }
 }
@@ -131,13 +128,13 @@ mod tests {
         counts.add_pod(here, ZoneId(1), true);
         counts.add_pod(there, ZoneId(0), false);
         counts.set_pod_non_terminating(here, ZoneId(1), false);
-        let per_node = [here, there, NodeId(999)].map(|node| counts.total_and_non_terminating_on(node));
+        let per_node = [here, there, NodeId(999)].map(|node| counts.total_and_non_terminating_pods_on(node));
         assert_eq!(per_node, [(2, 1), (1, 0), (0, 0)]);
         assert_eq!([1, 0, 7].map(|zone| counts.count_in_zone(ZoneId(zone))), [1, 0, 0]);
         counts.remove_pod(here, ZoneId(1), false);
         counts.remove_pod(here, ZoneId(1), true);
         counts.remove_pod(there, ZoneId(0), false);
-        assert!(counts.count_in_zone(ZoneId(1)) == 0 && counts.total_and_non_terminating_on(here) == (0, 0));
-        assert_eq!(counts.distinct_pod_count_values(), 3);
+        assert!(counts.count_in_zone(ZoneId(1)) == 0 && counts.total_and_non_terminating_pods_on(here) == (0, 0));
+        assert_eq!(counts.max_pods_per_node_plus_one(), 3);
     }
 }

@@ -69,9 +69,9 @@ impl NodeSearchOrder {
 
     /// Calls `visit` with the nodes at `positions` of the scheduler's search order, zone by zone and in id order.
     #[inline]
-    pub(super) fn for_each_block(&self, positions: Range<usize>, mut visit: impl FnMut(NodeBitmask)) {
-        let from = self.in_zone_index_and_zone_at_position(positions.start);
-        let to = self.in_zone_index_and_zone_at_position(positions.end);
+    pub(super) fn for_each_node_bitmask_in_range(&self, positions: Range<usize>, mut visit: impl FnMut(NodeBitmask)) {
+        let from = self.round_and_zone_at_search_position(positions.start);
+        let to = self.round_and_zone_at_search_position(positions.end);
         for (zone, ZoneNodes { nodes, set }) in self.zones.entries() {
             let before = |(round, next): (usize, ZoneId)| nodes.len().min(round + usize::from(zone < next));
             let nodes = &nodes[before(from)..before(to)];
@@ -87,7 +87,7 @@ impl NodeSearchOrder {
 
     /// Finds the node at `position` in the scheduler's search order. Returns the node's index among its zone's nodes,
     /// and that zone.
-    fn in_zone_index_and_zone_at_position(&self, position: usize) -> (usize, ZoneId) {
+    fn round_and_zone_at_search_position(&self, position: usize) -> (usize, ZoneId) {
         if position == 0 || position >= self.len {
             return (position, ZoneId(0));
         }
@@ -111,7 +111,7 @@ impl NodeSearchOrder {
 
     /// Picks one node from `blocks`. `pick_index` gets the number of nodes and returns which to pick, counted in the
     /// scheduler's search order from position `start`.
-    pub(super) fn pick_nth_node(
+    pub(super) fn pick_node_in_search_order(
         &self,
         blocks: &mut Vec<NodeBitmask>,
         start: usize,
@@ -127,7 +127,7 @@ impl NodeSearchOrder {
         };
         let all: usize = blocks.iter().map(|block| block.len()).sum();
         let mut left = if all > 1 {
-            (count(blocks, self.in_zone_index_and_zone_at_position(start)) + pick_index(all)) % all
+            (count(blocks, self.round_and_zone_at_search_position(start)) + pick_index(all)) % all
         } else {
             0
         };
@@ -194,9 +194,9 @@ mod tests {
             }
             let [one, other, start] = ends.map(|end| end.index(order.len() + 1));
             let (places, mut found) = (one.min(other)..one.max(other), Vec::new());
-            order.for_each_block(places.clone(), |block| found.extend((block.bits != 0).then_some(block)));
+            order.for_each_node_bitmask_in_range(places.clone(), |block| found.extend((block.bits != 0).then_some(block)));
             let picked: Option<Vec<_>> = (0..places.len()).map(
-                |lot| order.pick_nth_node(&mut found.clone(), start, |_| lot)
+                |lot| order.pick_node_in_search_order(&mut found.clone(), start, |_| lot)
             ).collect();
             let mut searched: Vec<_> = order.nodes().enumerate().collect();
             searched.rotate_left(start);

@@ -84,7 +84,7 @@ fn apply_cluster_action(harness: &mut Harness, now: u64, action: ClusterAction) 
         ClusterAction::SetNetworkLink(i, on) => harness.set_network_link(node(harness, i), on, now),
         ClusterAction::SetPower(i, on) => harness.set_power(node(harness, i), on, now),
         ClusterAction::SetEndpoint(i, endpoint) => harness.set_endpoint(harness.pods[i], endpoint),
-        ClusterAction::SyncProxyRules => harness.sync_client_rules(now),
+        ClusterAction::SyncProxyRules => harness.sync_kube_proxy_on_client_node(now),
         ClusterAction::NewPod(i) => harness.pods[i] = harness.add_ready_pod(i, now),
     }
 }

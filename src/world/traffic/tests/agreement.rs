@@ -10,7 +10,7 @@ use crate::world::spec::{Arrivals, ClientGroupSpec, Connections, OnSigterm, Requ
 const SEEDS_PER_TRAFFIC_MODE: u32 = 300;
 
 /// Returns the mean and variance, over `seeds`, of refused, reset, black-holed and sent requests.
-fn request_count_moments(spec: &Spec, seeds: std::ops::Range<u32>) -> [(f64, f64); 4] {
+fn request_count_means_and_variances(spec: &Spec, seeds: std::ops::Range<u32>) -> [(f64, f64); 4] {
     let mut sums = [(0.0, 0.0); 4];
     let count = f64::from(seeds.end - seeds.start);
     for seed in seeds {
@@ -34,7 +34,7 @@ fn assert_modes_match_mean_and_variance(change: impl Fn(&mut Spec, &mut ClientGr
 /// Asserts that counting requests per interval and simulating each one give the same mean request counts. Variances are
 /// not compared, because per-interval counting overstates them in these cases. It treats evenly spaced send times as
 /// independent, and it ignores that a busy pooled connection carries one request at a time.
-fn assert_sim_modes_match_in_mean(change: impl Fn(&mut Spec, &mut ClientGroupSpec)) {
+fn assert_request_modes_match_in_mean(change: impl Fn(&mut Spec, &mut ClientGroupSpec)) {
     assert_simulation_modes_agree(false, change);
 }
 
@@ -45,9 +45,11 @@ fn assert_simulation_modes_agree(compare_variances: bool, change: impl Fn(&mut S
             change(spec, group);
         })
     };
-    let counts = request_count_moments(&spec(RequestModel::Interval), 0..SEEDS_PER_TRAFFIC_MODE);
-    let calls =
-        request_count_moments(&spec(RequestModel::PerRequest), SEEDS_PER_TRAFFIC_MODE..2 * SEEDS_PER_TRAFFIC_MODE);
+    let counts = request_count_means_and_variances(&spec(RequestModel::Interval), 0..SEEDS_PER_TRAFFIC_MODE);
+    let calls = request_count_means_and_variances(
+        &spec(RequestModel::PerRequest),
+        SEEDS_PER_TRAFFIC_MODE..2 * SEEDS_PER_TRAFFIC_MODE,
+    );
     for (index, (counted, simulated)) in counts.into_iter().zip(calls).enumerate() {
         let error = libm::sqrt((counted.1 + simulated.1) / f64::from(SEEDS_PER_TRAFFIC_MODE));
         let z_score = (counted.0 - simulated.0) / error.max(1e-9);
@@ -88,7 +90,7 @@ fn interval_and_per_request_modes_agree_for_mru_pools() {
 
 #[test]
 fn interval_and_per_request_modes_agree_for_mru_pools_with_even_arrivals() {
-    assert_sim_modes_match_in_mean(|spec, group| {
+    assert_request_modes_match_in_mean(|spec, group| {
         spec.apps[AppId(0)].latency = Dist::Uniform { low: Span::millis(2), high: Span::millis(12) };
         group.connections = Connections::LastUsed;
         group.arrivals = Arrivals::Constant;
@@ -104,7 +106,7 @@ fn interval_and_per_request_modes_agree_under_cpu_contention() {
         app.latency_busy = Some(Dist::Uniform { low: Span::millis(15), high: Span::millis(60) });
     };
     assert_modes_match_mean_and_variance(|spec, _| busy(spec));
-    assert_sim_modes_match_in_mean(|spec, group| {
+    assert_request_modes_match_in_mean(|spec, group| {
         busy(spec);
         (group.connections, group.idempotent) = (Connections::LastUsed, false);
     });

@@ -12,7 +12,7 @@ fn cut_network_link(harness: &mut Harness) {
     let (pod, node) = (harness.pods[0], harness.workers[0]);
     harness.set_network_link(node, false, 10_000);
     harness.set_endpoint(pod, Endpoint::Absent);
-    harness.sync_client_rules(48_000);
+    harness.sync_kube_proxy_on_client_node(48_000);
 }
 
 /// Returns the numbers of requests lost and sent by `millis`. A rate change event makes the model count them.
@@ -52,7 +52,7 @@ fn each_black_holed_keep_alive_connection_loses_one_request() {
     let mut harness = Harness::new(spec, 5, 3);
     let (pod, node) = (harness.pods[0], harness.workers[0]);
     harness.set_endpoint(pod, Endpoint::Absent);
-    harness.sync_client_rules(9_000);
+    harness.sync_kube_proxy_on_client_node(9_000);
     harness.set_network_link(node, false, 10_000);
     let ledger = harness.finish_run_at(60_000);
     // The black hole loses at most one request on each of the 20 pooled connections, plus a few in-flight requests.

@@ -12,7 +12,7 @@ fn the_event_count_does_not_grow_with_the_request_rate() {
         let mut harness = Harness::new(spec, 1, 4);
         harness.delete_first_pod(500);
         let new = harness.add_ready_pod(0, 20_000);
-        harness.sync_client_rules(25_000);
+        harness.sync_kube_proxy_on_client_node(25_000);
         assert!(harness.traffic.serving(new) == crate::world::tables::serving::Serving::Open);
         (harness.finish_run_at(600_000).sent, harness.events_processed)
     };
@@ -49,12 +49,12 @@ fn requests_are_not_counted_until_a_change_affects_their_clients() {
     harness.add_ready_pod(0, 20_000);
     harness.run_until(30_000);
     assert_eq!(sent(&harness), 0);
-    harness.sync_client_rules(31_000);
+    harness.sync_kube_proxy_on_client_node(31_000);
     assert!(sent(&harness) > 0);
 }
 
 #[test]
-fn a_rate_wave_takes_sixteen_events_per_period_and_a_rate_step_takes_one() {
+fn a_sinusoidal_request_rate_costs_16_events_per_period_and_a_rate_step_costs_one() {
     let spec = spec_with_one_group(|_, group| {
         group.wave = Some(Wave { period: Span::mins(16), amplitude: Ratio::from_ppm(300_000) });
         group.steps = vec![RateStep { at: Span::secs(90), rate: Rate::per_sec(200) }];
@@ -68,6 +68,6 @@ fn a_rate_wave_takes_sixteen_events_per_period_and_a_rate_step_takes_one() {
 }
 
 #[test]
-fn an_event_is_at_most_sixteen_bytes() {
+fn a_traffic_event_is_at_most_sixteen_bytes() {
     assert!(size_of::<TrafficEvent>() <= 16);
 }

@@ -10,7 +10,7 @@ use crate::world::store::Endpoint;
 use crate::world::tables::serving::Serving;
 use crate::world::testkit::fixed_ms;
 
-const RUNS_PER_ESTIMATE: u64 = 400;
+const SEEDS_PER_AVERAGE: u64 = 400;
 
 /// Builds a spec with 200 evenly spaced requests per second that take 5 ms each, or `contended_latency` under CPU
 /// contention.
@@ -27,7 +27,7 @@ fn cpu_contention_spec(contended_latency: Option<Dist>, change: impl FnOnce(&mut
 /// `contention_lead_ms` ms before the exit until 10.4 s, and the client's rules are updated after 50 ms.
 fn mean_resets_and_refusals(spec: &Spec, contention_lead_ms: u64) -> (f64, f64) {
     let (mut cut, mut refused) = (0, 0);
-    for seed in 0..RUNS_PER_ESTIMATE {
+    for seed in 0..SEEDS_PER_AVERAGE {
         let mut harness = Harness::new(spec.clone(), seed, 4);
         if contention_lead_ms > 0 {
             harness.call_traffic_at(10_000 - contention_lead_ms, |traffic, ctx| {
@@ -39,7 +39,7 @@ fn mean_resets_and_refusals(spec: &Spec, contention_lead_ms: u64) -> (f64, f64) 
         cut += ledger.lost_by(LossCause::Reset);
         refused += ledger.lost_by(LossCause::Refused);
     }
-    (cut as f64 / RUNS_PER_ESTIMATE as f64, refused as f64 / RUNS_PER_ESTIMATE as f64)
+    (cut as f64 / SEEDS_PER_AVERAGE as f64, refused as f64 / SEEDS_PER_AVERAGE as f64)
 }
 
 #[test]

@@ -127,7 +127,7 @@ impl Harness {
     pub(super) fn set_endpoint(&mut self, pod: PodId, endpoint: Endpoint) {
         apply_to_store(&mut self.fake, &Change::Endpoints { app: AppId(0), pods: vec![(pod, endpoint)] });
     }
-    pub(super) fn sync_client_rules(&mut self, millis: u64) {
+    pub(super) fn sync_kube_proxy_on_client_node(&mut self, millis: u64) {
         self.sync_node_rules(self.client_node, millis);
     }
     pub(super) fn sync_node_rules(&mut self, node: NodeId, millis: u64) {
@@ -175,7 +175,7 @@ impl Harness {
         if rule_update_lag_ms > 205 {
             self.call_traffic_at(10_205, |traffic, ctx| traffic.sandbox(pod, false, ctx));
         }
-        self.sync_client_rules(10_000 + rule_update_lag_ms);
+        self.sync_kube_proxy_on_client_node(10_000 + rule_update_lag_ms);
     }
 }
 

@@ -29,7 +29,7 @@ fn simulated_refused_requests(trials: u64) -> (f64, f64) {
         let lag = removal.sample(&mut Draws::new(trial, 1).at(0, Name::new("removal"), 0));
         // Round the delay of the kube-proxy update to whole milliseconds, the unit of time in `Harness`.
         let lag = (lag.as_nanos() + 500_000) / 1_000_000;
-        harness.sync_client_rules(1_000 + lag);
+        harness.sync_kube_proxy_on_client_node(1_000 + lag);
         let ledger = harness.finish_run_at(1_000 + lag);
         let refused = ledger.lost_by(LossCause::Refused) as f64;
         sum += refused;

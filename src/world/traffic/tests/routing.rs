@@ -52,9 +52,9 @@ fn a_service_without_endpoints_refuses_at_once() {
     for pod in harness.pods.clone() {
         harness.set_endpoint(pod, Endpoint::Absent);
     }
-    harness.sync_client_rules(10_000);
+    harness.sync_kube_proxy_on_client_node(10_000);
     harness.set_endpoint(harness.pods[0], Endpoint::Ready);
-    harness.sync_client_rules(12_000);
+    harness.sync_kube_proxy_on_client_node(12_000);
     let ledger = harness.finish_run_at(20_000);
     assert_eq!(ledger.lost_by(LossCause::NoEndpoint), 200);
     // Up to two more requests are lost in the 4 to 12 ms between kube-proxy's iptables filter and nat commits.
@@ -71,7 +71,7 @@ fn only_newer_kube_proxies_fall_back_to_terminating_endpoints() {
         let client = harness.client_node;
         apply_to_store(&mut harness.fake, &Change::RegisterNode { node: client, version });
         harness.set_endpoint(harness.pods[0], Endpoint::Terminating);
-        harness.sync_client_rules(10_000);
+        harness.sync_kube_proxy_on_client_node(10_000);
         harness.finish_run_at(20_000).lost_by(LossCause::NoEndpoint)
     };
     assert_eq!(lost(Version::new(1, 26, 0)), 0);
@@ -108,7 +108,7 @@ fn a_pod_target_needs_no_kube_proxy_rules() {
     for pod in harness.pods.clone() {
         harness.set_endpoint(pod, Endpoint::Absent);
     }
-    harness.sync_client_rules(5_000);
+    harness.sync_kube_proxy_on_client_node(5_000);
     assert_eq!(harness.finish_run_at(10_000).lost_in_all(), 0);
 }
 

@@ -20,7 +20,7 @@ fn run_idle_close_race(idempotent: bool, seed: u64) -> RequestTotals {
     let mut harness = Harness::new(spec, seed, 4);
     let pod = harness.pods[0];
     harness.set_endpoint(pod, Endpoint::Absent);
-    harness.sync_client_rules(10_000);
+    harness.sync_kube_proxy_on_client_node(10_000);
     harness.call_traffic_at(15_000, |traffic, ctx| traffic.sigterm(pod, ctx));
     harness.finish_run_at(20_000)
 }
@@ -29,8 +29,8 @@ fn run_idle_close_race(idempotent: bool, seed: u64) -> RequestTotals {
 fn an_exit_without_pre_stop_causes_refusals_resets_and_black_holes() {
     let spec = termination_spec(OnSigterm::Exit, 400, |_, _| {});
     let mut lost = [0; 4];
-    const SIMULATION_RUNS: u64 = 100;
-    for seed in 0..SIMULATION_RUNS {
+    const SEED_COUNT: u64 = 100;
+    for seed in 0..SEED_COUNT {
         let mut harness = Harness::new(spec.clone(), seed, 4);
         harness.delete_first_pod(1_000);
         let ledger = harness.finish_run_at(11_000);
@@ -44,7 +44,7 @@ fn an_exit_without_pre_stop_causes_refusals_resets_and_black_holes() {
     // unreachable for 795 ms. No source port is reused yet (that takes 7.8 s), so stale conntrack entries play no part.
     // Each count of lost requests may be off by five standard deviations.
     let assert_lost_about = |lost: u64, per_run: f64| {
-        let mean = per_run * SIMULATION_RUNS as f64;
+        let mean = per_run * SEED_COUNT as f64;
         assert!((lost as f64 - mean).abs() < 5.0 * libm::sqrt(mean), "{lost} for {mean}");
     };
     assert_lost_about(lost[0], 100.0 * 0.2005);
@@ -64,7 +64,7 @@ fn losses_grow_with_the_request_rate_and_the_endpoint_removal_lag() {
 }
 
 #[test]
-fn a_drain_after_endpoint_removal_puts_no_request_at_risk() {
+fn draining_connections_after_endpoint_removal_can_lose_no_request() {
     for connections in [Connections::New, Connections::KeptAlive { pool: 20 }] {
         let spec = spec_with_one_group(|spec, group| {
             set_on_sigterm(spec, OnSigterm::Drain);
@@ -74,7 +74,7 @@ fn a_drain_after_endpoint_removal_puts_no_request_at_risk() {
         let mut harness = Harness::new(spec, 7, 4);
         let pod = harness.pods[0];
         harness.set_endpoint(pod, Endpoint::Absent);
-        harness.sync_client_rules(10_100);
+        harness.sync_kube_proxy_on_client_node(10_100);
         harness.call_traffic_at(15_000, |traffic, ctx| traffic.sigterm(pod, ctx));
         let ledger = harness.finish_run_at(60_000);
         assert_eq!((ledger.lost_in_all(), ledger.exposed), (0, Span::ZERO), "{connections:?}");
@@ -118,8 +118,8 @@ fn expected_losses_equal_the_mean_over_seeds() {
             }
         });
         let (mut lost, mut squares, mut expected) = (0.0, 0.0, 0.0);
-        const SIMULATION_RUNS: u32 = 400;
-        for seed in 0..SIMULATION_RUNS {
+        const SEED_COUNT: u32 = 400;
+        for seed in 0..SEED_COUNT {
             let ledger = run_pod_deletion(spec.clone(), u64::from(seed), 700);
             let off = ledger.lost_in_all() as f64 - ledger.expected_lost;
             lost += off;
@@ -128,12 +128,12 @@ fn expected_losses_equal_the_mean_over_seeds() {
         }
         let z = lost / libm::sqrt(squares);
         assert!(z.abs() < 3.5, "kept alive: {keeps}, z = {z}");
-        assert!(expected > 0.5 * f64::from(SIMULATION_RUNS), "{expected}");
+        assert!(expected > 0.5 * f64::from(SEED_COUNT), "{expected}");
     }
 }
 
 #[test]
-fn time_at_risk_does_not_depend_on_the_request_rate() {
+fn the_time_in_which_requests_can_be_lost_does_not_depend_on_the_request_rate() {
     let exposed_with_lag =
         |per_sec, lag| run_pod_deletion(termination_spec(OnSigterm::Exit, per_sec, |_, _| {}), 3, lag).exposed;
     let time_at_risk = |per_sec| exposed_with_lag(per_sec, 150);
@@ -175,10 +175,10 @@ fn connections_between_the_filter_and_nat_commits_are_black_holed() {
         let mut harness = Harness::new(spec, 1, 1);
         let pod = harness.pods[0];
         harness.set_endpoint(pod, Endpoint::Absent);
-        harness.sync_client_rules(1_000);
+        harness.sync_kube_proxy_on_client_node(1_000);
         harness.call_traffic_at(1_000, |traffic, ctx| traffic.sigterm(pod, ctx));
         harness.add_ready_pod(0, 1_200);
-        harness.sync_client_rules(2_000);
+        harness.sync_kube_proxy_on_client_node(2_000);
         let ledger = harness.finish_run_at(2_500);
         // At 10,000 requests/s, 40 to 120 time out in the 4 to 12 ms between the iptables filter and nat commits.
         let (timed_out, rejected) = (ledger.lost_by(LossCause::BlackHole), ledger.lost_by(LossCause::NoEndpoint));
@@ -188,7 +188,7 @@ fn connections_between_the_filter_and_nat_commits_are_black_holed() {
         );
         // Adding a second endpoint loses no request, because the iptables nat table already forwards.
         harness.add_ready_pod(0, 2_600);
-        harness.sync_client_rules(3_000);
+        harness.sync_kube_proxy_on_client_node(3_000);
         assert_eq!(harness.finish_run_at(3_500).lost_by(LossCause::BlackHole), timed_out);
     }
 }

@@ -7,7 +7,8 @@ use super::selection::{ObjectSelection, ResourceKind};
 use crate::base::Span;
 use crate::strategy::machinery::parts::WATCH_POLL;
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, CommandExitResult, CommandStartResult, PollSchedule, RunningCommand, continue_command,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, PollSchedule, RunningCommand,
+    command_still_running,
 };
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::strategy::wait::WaitReason;
@@ -65,7 +66,7 @@ impl DeleteCommand {
         }
         // If a named pod does not exist, kubectl still deletes the other pods and reports the error at the end.
         let not_found_error = self.selection.pods(context).err().filter(|_| !self.ignores_missing);
-        continue_command(RunningPodDelete {
+        command_still_running(RunningPodDelete {
             grace_period: self.grace_period,
             to_await: if self.waits { pods.clone() } else { Vec::new() },
             to_delete: pods.into(),

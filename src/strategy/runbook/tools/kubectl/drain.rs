@@ -9,7 +9,7 @@ use super::selection::find_nodes;
 use crate::base::{Collect, Span};
 use crate::strategy::drain::{Drain, DrainError, DrainResult, DrainSettings, SkipWait};
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, continue_command,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, command_still_running,
 };
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::world::ids::{NodeId, PodId};
@@ -36,7 +36,7 @@ pub(crate) struct CordonOrDrainCommand {
 }
 
 pub(super) fn parse_drain(arguments: &mut CommandArguments, verb: &str) -> Result<CordonOrDrainCommand, UsageError> {
-    let drain = (verb == "drain").then(|| drain_settings(arguments)).transpose()?;
+    let drain = (verb == "drain").then(|| parse_drain_flags(arguments)).transpose()?;
     let operands = arguments.take_operands(1.., "the names of nodes")?;
     let nodes = operands.iter().map(|name| name.strip_prefix("node/").unwrap_or(name).to_owned()).collect_vec();
     Ok(CordonOrDrainCommand { nodes, unschedulable: verb != "uncordon", drain })
@@ -47,7 +47,7 @@ pub(super) fn span_from_seconds_flag(flag: Option<i32>) -> Option<Span> {
     u64::try_from(flag?).ok().map(Span::secs)
 }
 
-fn drain_settings(arguments: &mut CommandArguments) -> Result<DrainSettings, UsageError> {
+fn parse_drain_flags(arguments: &mut CommandArguments) -> Result<DrainSettings, UsageError> {
     let skip_after = span_from_seconds_flag(arguments.take_integer_flag("--skip-wait-for-delete-timeout")?)
         .filter(|after| !after.is_zero());
     Ok(DrainSettings {
@@ -65,7 +65,7 @@ fn drain_settings(arguments: &mut CommandArguments) -> Result<DrainSettings, Usa
 impl CordonOrDrainCommand {
     pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         let nodes = VecDeque::from(find_nodes(&self.nodes, context)?);
-        continue_command(RunningCordonOrDrain {
+        command_still_running(RunningCordonOrDrain {
             unschedulable: self.unschedulable,
             settings: self.drain,
             to_patch: nodes.clone(),
@@ -92,7 +92,7 @@ struct RunningCordonOrDrain {
 impl RunningCommand for RunningCordonOrDrain {
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         while let Some(&node) = self.to_patch.front() {
-            self.patch_unschedulable(node, context)?;
+            self.cordon_or_uncordon_node(node, context)?;
             self.to_patch.pop_front();
         }
         while let (Some(&node), Some(settings)) = (self.to_drain.front(), self.settings) {
@@ -109,7 +109,7 @@ impl RunningCommand for RunningCordonOrDrain {
 
 impl RunningCordonOrDrain {
     /// Cordons or uncordons a node. Returns `None` until the API server has responded.
-    fn patch_unschedulable(&mut self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> Option<()> {
+    fn cordon_or_uncordon_node(&mut self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> Option<()> {
         let (name, verb) = (context.node_name(node), if self.unschedulable { "cordon" } else { "uncordon" });
         let Some(order) = self.request_id else {
             if context.turn.seen.node(node).is_some_and(|object| object.unschedulable == self.unschedulable) {
@@ -190,7 +190,7 @@ impl NodeDrain {
     }
 
     fn print_progress(&mut self, context: &mut CommandContext<'_, '_, '_>) {
-        for pod in self.drain.refused_pods() {
+        for pod in self.drain.pods_blocked_by_pdb() {
             if !self.blocked.contains(&pod) {
                 self.blocked.push(pod);
                 let why = "Cannot evict pod as it would violate the pod's disruption budget.";

@@ -7,9 +7,10 @@ use std::collections::VecDeque;
 use super::selection::{ObjectSelection, ResourceKind};
 use crate::base::Span;
 use crate::strategy::machinery::parts::WATCH_POLL;
-use crate::strategy::machinery::rollout::{RolloutCounts, RolloutStatus, RolloutWait, rollout_status};
+use crate::strategy::machinery::rollout::{IncompleteRolloutReason, RolloutCounts, RolloutStatus, rollout_status};
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, CommandExitResult, CommandStartResult, PollSchedule, RunningCommand, continue_command,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, PollSchedule, RunningCommand,
+    command_still_running,
 };
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::strategy::wait::WaitReason;
@@ -40,10 +41,10 @@ impl RolloutCommand {
     pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         let (resource, apps) = (self.selection.resource, self.selection.workloads(context)?.into());
         if self.is_restart {
-            return continue_command(RunningRolloutRestart { resource, apps, request_id: None });
+            return command_still_running(RunningRolloutRestart { resource, apps, request_id: None });
         }
         let poll_schedule = PollSchedule::new(context.turn.now(), WATCH_POLL, self.timeout);
-        continue_command(RunningRolloutStatus { resource, apps, poll_schedule, last_printed: None })
+        command_still_running(RunningRolloutStatus { resource, apps, poll_schedule, last_printed: None })
     }
 }
 
@@ -77,7 +78,7 @@ struct RunningRolloutStatus {
     apps: VecDeque<AppId>,
     poll_schedule: PollSchedule,
     /// The last rollout progress that `kubectl rollout status` printed.
-    last_printed: Option<RolloutWait>,
+    last_printed: Option<IncompleteRolloutReason>,
 }
 
 impl RunningCommand for RunningRolloutStatus {
@@ -117,13 +118,13 @@ impl RunningCommand for RunningRolloutStatus {
     }
 }
 
-fn rollout_progress_message(wait: RolloutWait) -> String {
+fn rollout_progress_message(wait: IncompleteRolloutReason) -> String {
     match wait {
-        RolloutWait::Updating { updated, desired } => {
+        IncompleteRolloutReason::Updating { updated, desired } => {
             format!("{updated} out of {desired} new replicas have been updated")
         }
-        RolloutWait::OldPods(old) => format!("{old} old replicas are pending termination"),
-        RolloutWait::Starting { available, desired } => {
+        IncompleteRolloutReason::OldPods(old) => format!("{old} old replicas are pending termination"),
+        IncompleteRolloutReason::Starting { available, desired } => {
             format!("{available} of {desired} updated replicas are available")
         }
     }

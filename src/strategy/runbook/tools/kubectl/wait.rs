@@ -7,7 +7,8 @@ use crate::base::Span;
 use crate::strategy::machinery::parts::WATCH_POLL;
 use crate::strategy::machinery::rollout::RolloutCounts;
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, CommandExitResult, CommandStartResult, PollSchedule, RunningCommand, continue_command,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, PollSchedule, RunningCommand,
+    command_still_running,
 };
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::strategy::wait::WaitReason;
@@ -75,7 +76,7 @@ impl WaitCommand {
             return Err(CommandError::new("error: no matching resources found"));
         }
         let poll_schedule = PollSchedule::new(context.turn.now(), WATCH_POLL, Some(self.timeout));
-        continue_command(RunningKubectlWait { resource: selection.resource, objects, condition, poll_schedule })
+        command_still_running(RunningKubectlWait { resource: selection.resource, objects, condition, poll_schedule })
     }
 }
 

@@ -3,7 +3,7 @@ use crate::world::components::etcd::EtcdNotice;
 
 /// Creates a three-member cluster and kills its leader at 2 s. Returns the harness, the time of the kill and the
 /// surviving members.
-fn cluster_with_killed_leader(version: Version, seed: u64) -> (Harness, Time, Vec<MasterId>) {
+fn cluster_with_killed_leader(version: Version, seed: u64) -> (EtcdHarness, Time, Vec<MasterId>) {
     let mut harness = HarnessConfig::new(3, version).build_and_run(seed, at_ms(2_000));
     let leader = harness.leader();
     let survivors = harness.other_members(leader);
@@ -28,8 +28,9 @@ fn a_write_forwarded_to_a_dead_leader_fails_after_7_s() {
 fn a_write_at_a_member_that_knows_of_no_leader_waits_for_the_next_one() {
     for seed in 0..20 {
         let (mut harness, at, survivors) = cluster_with_killed_leader(ETCD_WITH_PRE_VOTE, seed);
-        let ignorant =
-            |harness: &Harness| survivors.iter().copied().find(|m| harness.etcd.members[m.0 as usize].leader.is_none());
+        let ignorant = |harness: &EtcdHarness| {
+            survivors.iter().copied().find(|m| harness.etcd.members[m.0 as usize].leader.is_none())
+        };
         while ignorant(&harness).is_none() {
             harness.run_for(Span::millis(1));
         }

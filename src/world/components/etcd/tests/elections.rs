@@ -85,7 +85,7 @@ fn an_isolated_leader_serves_no_writes_and_steps_down_within_1_to_2_s() {
         let (cut, leader) = (harness.fake.now, harness.leader());
         harness.set_network_link(leader, false);
         assert!(!harness.etcd.serves(leader));
-        let role = |harness: &Harness| harness.etcd.members[leader.0 as usize].is_leader();
+        let role = |harness: &EtcdHarness| harness.etcd.members[leader.0 as usize].is_leader();
         harness.run_until(cut + Span::millis(900));
         assert!(role(&harness), "seed {seed}: an answer of the last round still counts at the first look");
         harness.run_until(cut + Span::millis(2_000));

@@ -10,12 +10,12 @@ use crate::world::messages::membership::Membership;
 /// The etcd version of Kubernetes 1.14, which does not support learners.
 const ETCD_VERSION_WITHOUT_LEARNERS: Version = Version::new(3, 3, 10);
 
-fn running_cluster(members: u32, version: Version) -> Harness {
+fn running_cluster(members: u32, version: Version) -> EtcdHarness {
     HarnessConfig::new(members, version).build_and_run(1, at_ms(10_000))
 }
 
 /// Returns each member's status (voter, learner or not in the cluster), by member index.
-fn member_statuses(harness: &Harness) -> Vec<Option<Membership>> {
+fn member_statuses(harness: &EtcdHarness) -> Vec<Option<Membership>> {
     (0..harness.etcd.members.len() as u32).map(|member| harness.etcd.standing(MasterId(member))).collect()
 }
 

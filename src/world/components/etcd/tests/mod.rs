@@ -27,7 +27,7 @@ const ETCD_WITH_PRE_VOTE: Version = Version::new(3, 5, 16);
 const ETCD_WITHOUT_PRE_VOTE: Version = Version::new(3, 4, 13);
 
 /// Test harness: an etcd cluster in its own `FakeCluster`, with the notices and trace events that it has emitted.
-struct Harness {
+struct EtcdHarness {
     fake: FakeCluster,
     etcd: Etcd,
     version: Version,
@@ -60,12 +60,12 @@ impl HarnessConfig {
     fn with_delays(self, network: Span, fsync: Span) -> HarnessConfig {
         HarnessConfig { network_delay: Dist::Fixed(network), fsync_time: Dist::Fixed(fsync), ..self }
     }
-    fn build_and_run(self, seed: u64, until: Time) -> Harness {
+    fn build_and_run(self, seed: u64, until: Time) -> EtcdHarness {
         let mut harness = self.build(seed);
         harness.run_until(until);
         harness
     }
-    fn build(self, seed: u64) -> Harness {
+    fn build(self, seed: u64) -> EtcdHarness {
         let mut spec = small_spec();
         spec.timings.network = self.network_delay;
         let etcd = &mut spec.control_plane.etcd;
@@ -75,7 +75,7 @@ impl HarnessConfig {
         let new = if self.simulates_every_tick { Etcd::with_eager } else { Etcd::new };
         let etcd = new(&etcd_spec, self.member_count, &mut fake.ctx());
         let (notices, facts) = (Vec::new(), Vec::new());
-        let mut harness = Harness {
+        let mut harness = EtcdHarness {
             fake,
             etcd,
             version: self.version,
@@ -89,7 +89,7 @@ impl HarnessConfig {
     }
 }
 
-impl Harness {
+impl EtcdHarness {
     fn collect_outputs(&mut self) {
         let now = self.fake.now;
         self.notices.extend(self.fake.effects.notices.drain(..).map(|notice| (now, notice)));

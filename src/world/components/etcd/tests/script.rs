@@ -67,7 +67,7 @@ pub(super) fn any_etcd_test_config() -> impl Strategy<Value = (HarnessConfig, u6
     })
 }
 
-impl Harness {
+impl EtcdHarness {
     /// Runs a script, then reconnects and restarts all members and waits for the cluster to recover.
     pub(super) fn run_script(&mut self, script: &EtcdActionScript) {
         self.run_until(at_ms(1_000));

@@ -1,7 +1,7 @@
 use super::*;
 use crate::world::components::etcd::EtcdNotice;
 
-fn has_elapsed_secs(harness: &Harness, since: Time, seconds: u64) -> bool {
+fn at_least_secs_elapsed_since(harness: &EtcdHarness, since: Time, seconds: u64) -> bool {
     harness.fake.now.since(since) >= Span::secs(seconds)
 }
 
@@ -87,7 +87,7 @@ fn stopping_two_of_three_members_loses_quorum_until_it_is_restored() {
     assert_eq!(harness.etcd.leader(), None);
     harness.start_member(two);
     let back = harness.fake.now;
-    while !harness.etcd.serves(two) && !has_elapsed_secs(&harness, back, 20) {
+    while !harness.etcd.serves(two) && !at_least_secs_elapsed_since(&harness, back, 20) {
         harness.run_for(Span::millis(10));
     }
     assert!(harness.fake.now.since(back) < Span::secs(4), "{}", harness.fake.now.since(back));
@@ -145,7 +145,7 @@ fn a_restarted_member_catches_up_and_one_that_is_far_behind_needs_a_snapshot() {
         }
         harness.run_for(Span::secs(5));
         harness.start_member(follower);
-        let behind = |harness: &Harness| {
+        let behind = |harness: &EtcdHarness| {
             let last = |member: MasterId| harness.etcd.members[member.0 as usize].log.durable_index(harness.fake.now);
             last(leader) - last(follower)
         };

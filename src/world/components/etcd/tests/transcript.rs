@@ -46,7 +46,7 @@ fn a_replacement_through_a_learner_matches_its_snapshot() {
     let (began, old) = (harness.fake.now, harness.leader());
     let heard = harness.trace_events.len();
     let new = harness.allocate_member_id();
-    let changed = |harness: &mut Harness, change: MemberChange, request: u32| {
+    let changed = |harness: &mut EtcdHarness, change: MemberChange, request: u32| {
         assert_eq!(harness.change_membership(change, request), Ok(()), "{change:?}");
         harness.run_for(Span::secs(6));
     };

@@ -16,7 +16,7 @@ const TEST_APP_ID: AppId = AppId(0);
 
 /// Something that a test pod's process does after a delay: start listening, or exit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum AppProcessAction {
+enum ScriptedContainerAction {
     Listen,
     Exit,
 }
@@ -25,7 +25,7 @@ pub(crate) struct Harness {
     pub(crate) fake: FakeCluster,
     pub(crate) kubelets: Kubelets,
     client: ClientId,
-    scheduled_actions: Vec<(Time, PodId, AppProcessAction)>,
+    scheduled_actions: Vec<(Time, PodId, ScriptedContainerAction)>,
     pub(crate) trace_events: Vec<(Time, Fact)>,
     pub(crate) notices: Vec<(Time, KubeletNotice)>,
     pub(crate) writes: Vec<(Time, Change)>,
@@ -165,8 +165,8 @@ impl Harness {
             if act <= event {
                 let (_, pod, act) = self.scheduled_actions.remove(0);
                 match act {
-                    AppProcessAction::Listen => self.set_serving(pod, Serving::Open),
-                    AppProcessAction::Exit => self.crash_container(pod),
+                    ScriptedContainerAction::Listen => self.set_serving(pod, Serving::Open),
+                    ScriptedContainerAction::Exit => self.crash_container(pod),
                 }
             } else if let Some(popped) = self.fake.effects.queue.pop()
                 && let Event::Kubelet(event) = popped.event
@@ -191,7 +191,7 @@ impl Harness {
             for notice in notices {
                 let Notice::Kubelet(notice) = notice else { continue };
                 self.notices.push((now, notice));
-                self.simulate_process_reaction(notice);
+                self.react_to_kubelet_notice(notice);
             }
             for request in requests {
                 let response = self.fake.serve(&request, self.injected_api_error);
@@ -204,14 +204,22 @@ impl Harness {
             self.deliver_watch_events();
         }
     }
-    fn simulate_process_reaction(&mut self, notice: KubeletNotice) {
+    fn react_to_kubelet_notice(&mut self, notice: KubeletNotice) {
         let app = &self.fake.spec.apps[TEST_APP_ID];
         match notice {
             KubeletNotice::ContainerStarted(pod) => {
-                self.scheduled_actions.push((self.fake.now + app.start_up.median(), pod, AppProcessAction::Listen));
+                self.scheduled_actions.push((
+                    self.fake.now + app.start_up.median(),
+                    pod,
+                    ScriptedContainerAction::Listen,
+                ));
             }
             KubeletNotice::Sigterm(pod) if app.on_sigterm != OnSigterm::Ignore => {
-                self.scheduled_actions.push((self.fake.now + app.reaction.median(), pod, AppProcessAction::Exit));
+                self.scheduled_actions.push((
+                    self.fake.now + app.reaction.median(),
+                    pod,
+                    ScriptedContainerAction::Exit,
+                ));
             }
             KubeletNotice::SandboxReady(pod) | KubeletNotice::Sigkill(pod) => {
                 self.scheduled_actions.retain(|(_, of, _)| *of != pod);
