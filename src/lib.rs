@@ -139,7 +139,7 @@ pub mod results {
     };
     pub use crate::sim::runbook::{ClusterStatus, CommandResult, EtcdStatus, RunbookLine};
 
-    // The names of earlier releases.
+    // Backward compatibility: programs written for earlier releases use the name after `as`.
     #[cfg_attr(not(rollproof_internals), doc(hidden))]
     pub use self::{
         AcceptedResult as Accepted, AdvisedChange as Needed, MetricSpread as Spread, PairedComparison as Pair,
@@ -166,7 +166,7 @@ pub mod extend {
     pub use crate::world::messages::reported::ReportedState;
     pub use crate::world::purpose::Purpose;
 
-    // The names of earlier releases.
+    // Backward compatibility: programs written for earlier releases use the name after `as`.
     #[cfg_attr(not(rollproof_internals), doc(hidden))]
     pub use self::{
         CatalogEntry as Entry, CommandResponse as Answer, Extensions as Own, FaultActions as Strike,

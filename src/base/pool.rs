@@ -4,7 +4,7 @@ use std::ops::{Index, IndexMut};
 
 use super::IdVec;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::SlotPool as Pool;
 
 crate::ids! {

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::ParseVersionError as NotAVersion;
 
 /// A version such as `1.14.10`.

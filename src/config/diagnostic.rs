@@ -5,7 +5,7 @@ use std::cell::{Cell, RefCell};
 use super::source::{SourceId, TextSpan};
 use crate::base::DynSort;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{Diagnostic as Problem, InputLocation as Place};
 
 /// Diagnostic codes for reading configuration. Codes are stable: a code is never reused with another meaning.

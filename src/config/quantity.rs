@@ -2,7 +2,7 @@
 
 use crate::base::{Collect, IntOrPercent, Rate, Ratio, Span};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::MAX_DURATION as LONGEST;
 
 /// Maximum accepted duration: 100 years of 365 days. The sum of a few still fits in 64-bit nanoseconds (584 years).

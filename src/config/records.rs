@@ -6,7 +6,7 @@ use super::diagnostic::{Diagnostics, InputLocation, Severity};
 use super::source::Sources;
 use crate::base::Collect;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::DiagnosticRecord as Record;
 
 /// One diagnostic in serializable form. The field names are stable JSON keys.

@@ -9,7 +9,7 @@ use super::source::{Source, Sources, TextSpan, floor_char_boundary};
 use crate::base::Collect;
 use crate::base::text_width::{LongWordPolicy, wrap_words};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{MAX_SHOWN as SHOWN, count_distinct_errors as mistakes};
 
 /// Maximum number of diagnostics shown. The rest are only counted.

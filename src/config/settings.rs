@@ -15,7 +15,7 @@ use super::value::Table;
 use crate::base::{Collect, IntOrPercent, Rate, Ratio, Span};
 use crate::engine::Dist;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{CatalogEntry as Entry, SettingKind as Kind, SettingValues as Values};
 
 /// The declaration of a named, configurable item, such as an upgrade strategy, a fault kind or a metric.

@@ -24,7 +24,7 @@ use std::mem;
 
 use crate::base::Time;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::PoppedEvent as Popped;
 
 /// Timestamp bits that each level of the ladder queue covers. A level has one bucket for each value of these bits.

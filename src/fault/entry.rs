@@ -5,7 +5,7 @@ use crate::base::Span;
 use crate::config::{CatalogEntry, SettingValues};
 use crate::world::messages::disturbance::Disturbance;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{FaultActions as Strike, FaultDuration as Lasting};
 
 /// A kind of fault that scenarios can name.

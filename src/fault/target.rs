@@ -7,7 +7,7 @@ use crate::config::nearest;
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId, WebhookId, ZoneId};
 use crate::world::spec::Spec;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{FaultTarget as Target, FaultTargetKind as Aim, ResolvedTarget as Victim};
 
 /// The type of target that a fault kind accepts.

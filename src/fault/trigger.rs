@@ -7,7 +7,7 @@ use crate::world::ids::{MasterId, PoolId};
 use crate::world::messages::fact::StepPhase;
 use crate::world::spec::Spec;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{UnknownUpgradeStep as UnknownMoment, UpgradeUnitRef as PlanUnit};
 
 /// When a fault is injected.

@@ -25,7 +25,7 @@ use crate::statistics::coverage::{Dependence, IntervalHit, PredictionInterval, c
 use crate::statistics::quantiles::of_floats;
 use crate::statistics::{holm, ranks};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{MeasuredValue as Measured, MetricSamples as Sample, test_metrics as judge};
 
 /// Family-wise error rate: the highest probability of rejecting a correct simulation model. It applies separately to

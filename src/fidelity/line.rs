@@ -6,7 +6,7 @@ use std::fmt;
 
 use serde_json::{Map, Value};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{Measurement as Line, MeasurementError as Problem, MeasurementErrors as Unreadable};
 
 /// The highest load average of the measurement host at which a measurement is compared with the simulation.

@@ -34,7 +34,7 @@ use crate::base::Collect;
 use crate::config::nearest;
 use crate::sim::MODEL_VERSION;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::ExperimentConfig as Case;
 
 /// The bundled measurement files, as name and contents.

@@ -4,7 +4,7 @@ use serde::{Serialize, Serializer};
 
 use super::row::{MetricCategory, Unit};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{
     ConfigResult as Setting, ExperimentResult as Family, FidelityReport as Fidelity, MetricResult as Figure,
     MetricTests as Judgement, MetricVerdict as Verdict, PublishedResult as PublicCase,

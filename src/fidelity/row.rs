@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{Metric as Row, MetricCategory as Aspect, Metrics as Rows};
 
 /// The unit of a metric.

@@ -26,7 +26,7 @@
 use super::row::{Unit, least, median, most};
 use crate::base::Collect;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::MAX_IQR_RATIO as MULTIPLE;
 
 /// The interquartile range of a metric's simulated values may be at most this multiple of the metric's scale. The scale

@@ -4,7 +4,7 @@ use super::figures::{Occurrence, RunStatistics};
 use crate::world::ids::AppId;
 use crate::world::spec::{AppSpec, Spec, WorkloadKind};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{min_healthy_pods as needed, unavailable_workloads as down};
 
 /// Returns the minimum number of healthy pods for the workload to count as available.

@@ -14,7 +14,7 @@ use crate::world::messages::fact::{Fact, LossCause, StepPhase, UpgradeUnit};
 use crate::world::store::Endpoint;
 use crate::world::tables::watch::ClientKind;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::causal_chain_indices as leading_to;
 
 /// The cluster object or component that a trace event is about.

@@ -2,7 +2,7 @@
 
 use crate::base::{Span, Time};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::IntervalUnion as Covered;
 
 /// A union of time intervals, some of which may still be open.

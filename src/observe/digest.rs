@@ -11,7 +11,7 @@ use crate::world::messages::fact::{Fact, UpgradeUnit};
 use crate::world::store::{ApiError, Component, Endpoint, NodeReady};
 use crate::world::tables::watch::ClientKind;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::StableNames as Named;
 
 /// Maps IDs to stable names, so that the digest does not depend on the order in which IDs were allocated.

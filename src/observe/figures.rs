@@ -18,7 +18,7 @@ use crate::world::spec::PdbRule;
 use crate::world::store::{ApiError, PodObject, Store};
 
 pub use super::occurrence::Occurrence;
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{Occurrence as First, PdbDemand as Demand, RunStatistics as Figures};
 
 /// The time that a node, a node pool, the control plane or the cluster spent in one upgrade phase.

@@ -11,7 +11,7 @@ use crate::world::messages::fact::Fact;
 use crate::world::spec::Spec;
 use crate::world::store::Store;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::StatefulIdentities as Identities;
 
 /// Tracks the running processes of each StatefulSet identity and records duplicates.

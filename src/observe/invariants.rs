@@ -9,7 +9,7 @@ use crate::world::messages::fact::Fact;
 use crate::world::spec::Spec;
 use crate::world::store::{Endpoint, NodeReady, Phase, Revision, Store};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{SelfCheckFailure as Broken, SelfChecks as Invariants};
 
 /// A failed simulator self-check.

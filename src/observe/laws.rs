@@ -9,7 +9,7 @@ use crate::world::ids::AppId;
 use crate::world::messages::fact::Fact;
 use crate::world::spec::Spec;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{
     BuiltinInvariant as Law, InvariantViolation as Breach, RunEvidence as Evidence, UpgradeEnding as Ending,
     can_violate as shows,

@@ -22,7 +22,7 @@ pub mod trace;
 use crate::base::{Span, Time};
 use crate::world::messages::fact::Fact;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{ConditionTimer as Lasting, ObservedEvent as Heard};
 
 /// A trace event as delivered to observers, with its time and the simulation event that emitted it.

@@ -10,7 +10,7 @@ use crate::world::ids::AppId;
 use crate::world::spec::Spec;
 use crate::world::store::{NodeReady, Store};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{ClusterState as Truth, Invariant as Law, InvariantFailure as Shown, InvariantMonitor as Watched};
 
 /// A read-only view of the actual cluster state at one time, which no single component in the cluster has.

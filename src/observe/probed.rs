@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::base::{Span, Time};
 use crate::world::ids::{MasterId, ProbeId};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{ProbeResults as Probed, ProbeSeries as Series};
 
 /// A probe request that takes longer than this counts as slow. Matches the threshold in our real-cluster measurements.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::base::{IdVec, Rate, Time};
 use crate::world::ids::{AppId, GroupId, MasterId, NodeId, PodId, WebhookId};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::DisplayNames as Names;
 
 /// A trace event with its time and the simulation event that emitted it.

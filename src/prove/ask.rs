@@ -6,7 +6,7 @@ use crate::fault::{FaultEntry, FaultSet};
 use crate::observe::laws;
 use crate::scenario::Extensions;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{ProveOptions as Ask, UnknownFaultKind as UnknownKind, UnknownInvariant as UnknownLaw};
 
 /// The options of a proof (a search over seeds and faults): fault kinds, invariants and the statistical target.

@@ -20,7 +20,7 @@ use crate::world::spec::{
     WorkloadKind,
 };
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{StaticCheck as Rule, StaticFinding as Finding};
 
 /// A problem that a static check found in a scenario.

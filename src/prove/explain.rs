@@ -11,7 +11,7 @@ use crate::sim::FinishedRun;
 use crate::sim::outcome::{LIMIT, Reason};
 use crate::world::messages::fact::{Fact, LossCause};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::CausalStep as Step;
 
 /// The most trace events of a causal chain that are shown after its root cause.

@@ -46,7 +46,7 @@ use std::sync::atomic::Ordering;
 use serde::Serialize;
 
 #[cfg(feature = "cli")]
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{PatchTrial as Trial, PatchVerdicts as Verified};
 use super::advise::{Advice, AdvisedChange, RemainingProblem, SeedResults};
 use super::options::ENUMERATED_SEED;

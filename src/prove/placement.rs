@@ -5,7 +5,7 @@ use crate::fault::{FaultEntry, FaultSpec, FaultTarget, Trigger};
 use crate::world::ids::PoolId;
 use crate::world::spec::{ClientPlacement, Spec};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::TargetedFault as Aimed;
 
 /// A fault kind and its target, without an injection time.

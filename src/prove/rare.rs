@@ -26,7 +26,7 @@ use crate::statistics::binomial::clopper_pearson;
 use crate::statistics::splitting::{self, LevelCounts, RareProcess, Replicate};
 use crate::world::ids::AppId;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{
     RareEvent as Distance, RareEventError as NoDistance, RareEventOptions as RareAsk, RareProbability as RareFound,
 };

@@ -25,7 +25,7 @@ use crate::sim::outcome::{LIMIT, ScenarioId, Verdict};
 use crate::statistics::Interval;
 use crate::statistics::sequential::{Decision, TrialCounts, confidence_sequence};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{ControlRunComparison as QuietDay, PassCriteria as HeldTo, ProofStage as Stage, SearchMethod as Method};
 
 /// The result of a proof (a search over seeds and faults): its verdict, scope and evidence.

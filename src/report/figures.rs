@@ -5,7 +5,7 @@ pub use crate::base::words::{
     counted, format_count, format_count as count, format_duration, format_duration as length, listed,
 };
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{reformat_timestamp as timed, rough_duration as about};
 
 /// Formats a time as minutes and seconds (`3:07`), with hours from 100 minutes on (`1:43:07`).

@@ -4,7 +4,7 @@ use crate::base::text_width::{LongWordPolicy, wrap_words};
 pub use crate::base::text_width::{columns, width};
 pub use crate::config::escaped;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::wrap_verbatim as broken;
 
 /// Escapes text for a chart, and replaces the characters that XML 1.0 forbids (U+FFFE and U+FFFF).

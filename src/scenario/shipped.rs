@@ -2,7 +2,7 @@
 
 use crate::config::{Diagnostics, Sources, ValueKind, nearest, parse};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{BuiltinScenario as Shipped, closest_name as meant};
 
 /// A built-in scenario.

@@ -12,7 +12,7 @@ use crate::world::messages::fact::{StepPhase, UpgradeUnit};
 use crate::world::spec::{ClientPlacement, Spec};
 use crate::world::store::{Component, NodeReady};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{FaultTargetState as Situation, RunSnapshot as Scene, equivalence_classes as likeness};
 
 /// When fault targets are compared, counts of other Ready pods or nodes are capped at this value. Higher counts are

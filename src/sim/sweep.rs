@@ -10,7 +10,7 @@ use super::result::outcome::{Outcome, Verdict};
 use super::simulation::RunOptions;
 use crate::scenario::Scenario;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::FailedSeed as Failed;
 
 /// Seeds per thread in one batch. Each batch is aggregated before the next starts, which bounds memory. The size is

@@ -2,7 +2,7 @@
 
 use super::{Interval, beta};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::fewest_plausible as fewest;
 
 /// Maximum number of bisection steps on `[0, 1]`: enough to reach floating-point precision, even near 0.

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use super::Tails;
 use crate::base::Ratio;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{IntervalHit as Placed, PredictionInterval as Central};
 
 /// A central prediction interval of simulated values, with the probability that a new value from the same distribution

@@ -2,7 +2,7 @@
 
 use crate::base::DynSort;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::rejected_hypotheses as refused;
 
 /// Returns Holm-adjusted p-values, which can be compared directly with the family-wise error rate.

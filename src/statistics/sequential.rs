@@ -7,7 +7,7 @@
 
 use super::{Interval, beta, binomial};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::TrialCounts as Count;
 
 /// Both parameters of the Jeffreys prior, Beta(0.5, 0.5), over the failure rate.

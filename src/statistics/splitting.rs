@@ -13,7 +13,7 @@ use super::student::two_sided_critical_value;
 use crate::base::Name;
 use crate::engine::Draws;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{LevelCounts as Passed, RareProcess as Rare};
 
 /// A random process that may reach a rare event by passing a sequence of intermediate levels.

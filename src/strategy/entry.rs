@@ -4,7 +4,7 @@ use super::actor::Actor;
 pub(crate) use super::managed_provider::ManagedProvider;
 use crate::config::{CatalogEntry, SettingValues};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::TargetVersionUse as Target;
 
 /// An upgrade strategy that a scenario can select by name.

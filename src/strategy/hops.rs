@@ -14,7 +14,7 @@ use crate::base::Version;
 use crate::world::messages::command::CommandResponse;
 use crate::world::messages::reported::{ReportedState, TargetVersions};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{MultiVersionUpgrade as Hops, check_upgrade_path as walk_check};
 
 /// Checks that the control plane may be upgraded from `from` through each of `hops`, the last of which is the target

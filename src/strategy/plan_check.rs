@@ -2,7 +2,7 @@
 
 use crate::base::Version;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::VersionSkewError as Refusal;
 
 /// A version change that is not allowed.

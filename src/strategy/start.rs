@@ -4,7 +4,7 @@ use super::turn::ActorTurn;
 use crate::base::{Span, Time};
 use crate::config::{Setting, SettingKind};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::waits_for_start as waits_for;
 
 /// Upper limit of the `start` setting, the delay before the upgrade begins. Idle time costs nothing to simulate.

@@ -11,7 +11,7 @@ use crate::world::messages::reported::{ReportedState, TargetVersions, WatchedSta
 use crate::world::purpose::Purpose;
 use crate::world::store::ApiError;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{ActorTurn as Turn, CommandIds as OrderNumbers};
 
 /// Allocates IDs for the commands of an upgrade tool or controller, starting at 0.

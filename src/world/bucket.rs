@@ -2,7 +2,7 @@
 
 use crate::base::{Span, Time};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::TokenBucket as Bucket;
 
 /// A token-bucket rate limiter. Models client-go's `--kube-api-qps` and `--kube-api-burst`, and kube-proxy's sync rate

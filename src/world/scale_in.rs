@@ -8,7 +8,7 @@ use crate::world::ids::{NodeId, PoolId};
 use crate::world::instance::Instance;
 use crate::world::spec::ScaleIn;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::instances_to_terminate as leavers;
 
 /// Returns the instances that `pool` terminates, in order, when it scales in by `count`.

@@ -20,7 +20,7 @@ use crate::base::{Span, Time};
 use crate::config::nearest;
 use crate::sim::FinishedRun;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::ExperimentScenario as Plan;
 
 /// The simulated time of the experiment's action (the signal, cordon or restart), which is time zero of the

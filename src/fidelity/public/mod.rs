@@ -26,7 +26,7 @@ use crate::sim::{self, FinishedRun, RunError, RunOptions};
 
 pub use sample::{RunFigures, RunFigures as Sample};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{
     PublishedCase as PublicCase, PublishedCaseError as Unrunnable, PublishedComparison as Judged,
     PublishedVariant as Variant,

@@ -31,7 +31,7 @@ use crate::sim;
 use search::{FixSearch, TestedScenarioChanges};
 use trials::{CandidateFixRunner, ResultsByStartUp, ScenarioSeeds, effective_changes, none_if_cluster_never_healthy};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{AdviseOptions as Question, quick_advice as next};
 
 /// The options for `advise`, which searches for changes that make an upgrade safe.

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::Span;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{ControlRunHarm as Cost, FaultTimeAtRisk as Ordinary};
 
 /// The worst harm that a set of faults does to the whole cluster in control runs (same faults, no upgrade).

@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use crate::sim::outcome::Verdict;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::FaultCountVerdict as Level;
 
 /// The verdict for one number of injected faults.

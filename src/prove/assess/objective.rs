@@ -5,7 +5,7 @@ use crate::observe::laws::{self, Completion, Objective};
 use crate::prove::ask::ProveOptions;
 use crate::scenario::{Scenario, default_with_faults};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::with_objective_for as held_to;
 
 /// Returns the pass criteria for runs with this number of faults. They are the scenario's criteria for that number, or

@@ -12,7 +12,7 @@ use crate::world::behaviour::Behaviour;
 use crate::world::components::api::{HTTP2_PING_TIMEOUT, TCP_RETRANSMIT_TIMEOUT};
 use crate::world::spec::{ClientGroupSpec, Connections, Spec};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::OutageDelay as Term;
 
 /// One delay that contributes to the worst-case outage after a node failure.

@@ -16,7 +16,7 @@ use crate::prove::probability;
 use crate::scenario::Scenario;
 use crate::statistics::binomial::clopper_pearson;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{FlawFix as Fix, TriggeringFault as Trigger};
 
 /// The default mean time between failures of one kind on one node, process or pod: 90 days. An estimate.

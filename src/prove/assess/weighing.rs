@@ -9,7 +9,7 @@ use serde::Serialize;
 use crate::base::{Collect, Span};
 use crate::statistics::sequential::{TrialCounts, confidence_sequence};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{FailureProbability as Weighed, FaultCountTerm as Part, MIN_SEEDS as SEEDS_LEAST};
 
 /// The fewest seeds for each number of faults when estimating a failure probability. If many runs fail, the sequential

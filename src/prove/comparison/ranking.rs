@@ -17,7 +17,7 @@ use crate::prove::probability;
 use crate::prove::runs::drawn::RunMetrics;
 use crate::statistics::{holm, paired};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::ComparedMetric as Figure;
 
 /// A metric in which the compared variants can differ.

@@ -20,7 +20,7 @@ use crate::world::spec::Spec;
 
 pub use crate::prove::options::{InjectionCoverage, SearchOptions, Shard};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{InjectionCoverage as Reach, SearchOptions as Manner, Shard as Part};
 
 /// About how many random injections run to the end, to validate skipping equivalent faults and stopping early.

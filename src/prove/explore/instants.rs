@@ -10,7 +10,7 @@ use crate::sim::Outcome;
 use crate::world::ids::PodId;
 use crate::world::messages::fact::Fact;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{InjectionTimes as Instants, NearbyEvents as Beside};
 
 /// How long before and after a leader or endpoint change a fault is injected.

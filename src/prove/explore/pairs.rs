@@ -19,7 +19,7 @@ use crate::prove::runs::batch::{
 use crate::prove::runs::tally::{BatchResult, RunAggregator, RunTotals};
 use crate::sim::{FaultFreeReference, PauseReason, Simulation, StartedPhase};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::FaultPairResults as Pairs;
 
 /// The size of a batch of fault pairs, counted in first faults. Each is run with every possible second fault.

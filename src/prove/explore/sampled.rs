@@ -18,7 +18,7 @@ use crate::scenario::Scenario;
 use crate::sim::{RunOptions, Simulation};
 use crate::statistics::sequential::{Decision, RateTest, TrialCounts};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::SamplingResult as Sampled;
 
 /// The number of seeds in a batch of runs. The first batches are smaller, because one failing seed decides the verdict.

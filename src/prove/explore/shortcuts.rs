@@ -8,7 +8,7 @@ use serde::{Serialize, Serializer};
 use crate::base::Collect;
 use crate::prove::runs::tally::RunTotals;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::ShortcutChecks as Shortcuts;
 
 /// The name prefix of stored batches of single-fault runs. Each of these runs stands for a group of equivalent fault

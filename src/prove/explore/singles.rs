@@ -20,7 +20,7 @@ use crate::sim::FaultFreeReference;
 
 pub use super::forks::{MAX_EXHAUSTIVE_INJECTIONS, MAX_EXHAUSTIVE_INJECTIONS as WHOLE};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{SingleFaultSearch as Singles, SkippedInjections as Alike};
 
 /// The minimum size of a batch of fault injections that are simulated and stored together. Injections at the same time

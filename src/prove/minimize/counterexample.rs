@@ -22,7 +22,7 @@ use crate::sim::runbook::RunbookLine;
 use crate::sim::{self, FinishedRun, RunOptions};
 use crate::world::messages::fact::Fact;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::OriginalFailure as PlansOwn;
 
 /// The smallest scenario found that reproduces a failure of the upgrade plan.

@@ -20,7 +20,7 @@ use crate::sim::{self, RunError, RunOptions};
 
 pub use crate::prove::options::ENUMERATED_SEED;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::SearchVersion as Course;
 
 /// The version of the procedure that searches seeds and faults; it sets the order and length of runs. It affects the

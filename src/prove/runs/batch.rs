@@ -14,7 +14,7 @@ use crate::scenario::Scenario;
 use crate::sim::sweep::panic_message;
 use crate::sim::{self, FinishedRun, Outcome, OutcomeDetailLevel, RunError, RunOptions};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{ExecOptions as Work, SearchFailure as Failed};
 
 /// Why a search over seeds and faults ended without a result.

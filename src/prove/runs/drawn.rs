@@ -10,7 +10,7 @@ use crate::prove::assess::cost::to_nanos;
 use crate::sim::Outcome;
 use crate::sim::outcome::{FiredFault, LIMIT, UpgradeResult, Verdict};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{RunEnding as Ending, RunMetrics as Drawn};
 
 /// How an upgrade ended.

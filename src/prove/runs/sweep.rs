@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::sim::Outcome;
 use crate::sim::outcome::UpgradeResult;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{HistogramSample as Point, SeedHistograms as Sweep};
 
 /// Histograms of the results of many runs. Runs are counted by value, so the size does not grow with their number.

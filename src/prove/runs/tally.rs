@@ -18,7 +18,7 @@ use crate::world::spec::Spec;
 
 pub use crate::prove::assess::violations::FaultKeys;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{RefutingRun as Witness, RunAggregator as Sum, RunSummary as Seen, RunTotals as Tally};
 
 /// Totals over a set of simulation runs, such as the number of failing runs and the most requests lost.

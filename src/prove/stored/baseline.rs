@@ -11,7 +11,7 @@ use crate::prove::report::Scope;
 use crate::prove::{Proof, ProveOptions};
 use crate::sim::outcome::Verdict;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{AcceptedResult as Accepted, baseline_key as plan_of, format_options as question};
 
 /// The accepted proof results of each upgrade plan, against which later proofs are checked for regressions.

@@ -22,7 +22,7 @@ use crate::scenario::{self, Extensions, Scenario};
 use crate::sim::MODEL_VERSION;
 use crate::sim::outcome::Verdict;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{StoredProveOptions as Asked, UnusableCertificate as Unusable};
 
 /// Version of the proof certificate format.

@@ -13,7 +13,7 @@ use crate::prove::sweep::SeedHistograms;
 use crate::report::figures::{counted, format_duration, rough_duration};
 use crate::statistics::binomial::clopper_pearson;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::SweepCharts as Pictures;
 
 const CHART_HEIGHT_PX: i32 = 760;

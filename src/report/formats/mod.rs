@@ -16,7 +16,7 @@ use crate::observe::trace::Trace;
 use crate::prove::Proof;
 use crate::sim::Outcome;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{RenderedResult as Found, ResultOrigin as Origin};
 
 /// The result to render: a single simulation run, or a proof (a search over seeds and faults).

@@ -1,6 +1,6 @@
 //! Terminal settings for text reports: colour and width.
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::TerminalStyle as Look;
 
 /// The default line width, used when the terminal's width is unknown.

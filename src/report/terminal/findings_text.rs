@@ -5,7 +5,7 @@ use crate::prove::checks::StaticFinding;
 use crate::report::layout::look::{DEFAULT_COLUMNS, TerminalStyle};
 use crate::report::layout::page::Page;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{SharedFinding as Shared, group_similar as shared};
 
 /// A finding, with the names of the other workloads that have the same finding.

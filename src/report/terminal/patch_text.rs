@@ -13,7 +13,7 @@ use crate::report::layout::page::{Page, verdict_tone_and_label};
 use crate::report::safe::columns;
 use crate::sim::outcome::Verdict;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{PatchProcedure as Procedure, WrittenPatch as Delivery};
 
 /// The maximum number of objects or workloads that one sentence names.

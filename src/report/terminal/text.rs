@@ -15,7 +15,7 @@ use crate::scenario::assumed::AssumedValueKind;
 use crate::sim::Outcome;
 use crate::sim::outcome::{ApiFigures, UpgradeResult};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::ReportDestination as Read;
 
 /// Options for a text report.

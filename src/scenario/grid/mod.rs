@@ -16,7 +16,7 @@ use crate::config::printed::printed_value;
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Override, SourceId, Sources, Table, Value, code};
 use crate::strategy::runbook::RUNBOOK_COMMANDS_SETTING_KEY;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::GridRequest as Request;
 
 /// The maximum number of variants in one comparison.

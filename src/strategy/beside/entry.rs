@@ -3,7 +3,7 @@
 use crate::config::{CatalogEntry, SettingValues};
 use crate::strategy::actor::Actor;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::BackgroundActorEntry as BesideEntry;
 
 /// A background actor, such as an autoscaler, that a scenario can select by name.

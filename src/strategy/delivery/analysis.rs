@@ -11,7 +11,7 @@ use crate::strategy::turn::ActorTurn;
 use crate::world::ids::{AppId, SetId};
 use crate::world::purpose::Purpose;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{
     AnalysisConfig as Series, AnalysisStatus as Verdict, AnalysisThresholds as Bounds, MeasurementResult as Finding,
     RunningAnalysis as Running,

@@ -4,7 +4,7 @@ use crate::base::{Span, Time};
 use crate::world::ids::{AppId, SetId};
 use crate::world::messages::reported::ReportedState;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{ReplicaSetCounts as Count, next_scaling_step as toward};
 
 /// A ReplicaSet's desired and available replica counts.

@@ -9,7 +9,7 @@ use crate::world::messages::command::Command;
 use crate::world::messages::reported::WatchedState;
 use crate::world::store::ApiError;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::SerialWrites as Hand;
 
 /// Delay before a failed write is retried. Estimate: client-go's workqueue requeues a failed reconcile with a backoff

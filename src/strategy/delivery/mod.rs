@@ -21,7 +21,7 @@ use crate::base::Time;
 use crate::config::{CatalogEntry, SettingValues, nearest};
 use crate::world::ids::AppId;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::RolloutRequest as Asked;
 
 /// A progressive delivery tool that a scenario can select in `[[rollout]]`.

@@ -3,7 +3,7 @@
 use crate::base::{Collect, Span};
 use crate::config::quantity;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::CanaryStep as Step;
 
 /// One step of an Argo Rollouts canary.

@@ -33,7 +33,7 @@ use crate::world::messages::reported::ReportedState;
 use crate::world::store::{ApiError, Revision};
 use task::{CachedEvictionPollTimes, EvictionState, EvictionTask, evict_or_delete_pod};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::DrainResult as Drained;
 
 /// Why a drain failed.

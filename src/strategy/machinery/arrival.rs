@@ -6,7 +6,7 @@ use crate::world::messages::fact::{StepPhase, UpgradeUnit};
 use crate::world::messages::reported::{Instance, RefusedLaunch, ReportedState};
 use crate::world::store::NodeReady;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{BootProgress as Standing, InstanceRef as Machine, NodeSlot as Place, UpgradeGroup as Group};
 
 /// A set of nodes that one stage of an upgrade plan upgrades together.

@@ -10,7 +10,7 @@ use crate::strategy::shell::kubectl_drain_settings;
 use crate::world::messages::disturbance::ControlPlaneProcess;
 use crate::world::messages::fact::StepPhase;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{
     FORCED_DELETION_WAIT as FORCED, MIN_EVICT_RETRY as NO_DELAY, NON_ETCD_STATIC_PODS as SERVERS,
     SCRIPT_POLL as SCRIPT_LOOKS, WATCH_POLL as WATCHES, launch_then_remove_steps as master_behind_its_successor,

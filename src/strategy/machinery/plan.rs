@@ -13,7 +13,7 @@ use crate::strategy::drain::DrainSettings;
 use crate::world::messages::disturbance::ControlPlaneProcess;
 use crate::world::messages::fact::StepPhase;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{
     Concurrency as Pace, ErrorAction as Action, ErrorClass as Class, FinalStep as Finish, NodeAdmission as Admits,
     NodeSelection as Select, NodeTimeLimit as Limit, OnSurgeShortage as Scarce, StaticPodSwap as Swap,

@@ -8,7 +8,7 @@ use crate::strategy::machinery::parts::{WATCH_POLL, node_ready, surge_first, sur
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::webhook_error as refused;
 
 /// The `cluster-api` strategy.

@@ -1,7 +1,7 @@
 //! Host requirements of Kubernetes versions. If one is unmet, the kubelet cannot start and the upgrade stops at the
 //! first node.
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{HOST_REQUIREMENTS as OF_HOSTS, HostRequirement as Need};
 
 /// A host requirement that a kubelet version introduces, or a feature that it drops.

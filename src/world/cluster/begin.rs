@@ -35,7 +35,7 @@ use crate::world::tables::targets::LbTargets;
 use crate::world::tables::watch::{ClientKind, Watches};
 use crate::world::traffic::Traffic;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::UnschedulableAtStart as NeverHealthy;
 
 /// Error: some pods cannot be scheduled even before the upgrade starts.

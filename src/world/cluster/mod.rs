@@ -49,7 +49,7 @@ use crate::world::tables::targets::LbTargets;
 use crate::world::tables::watch::{ClientKind, Watches};
 use crate::world::traffic::Traffic;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::ExternalEvent as Outside;
 
 /// The current instance and API clients of one control-plane replica.

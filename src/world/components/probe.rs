@@ -16,7 +16,7 @@ use crate::world::messages::fact::Fact;
 use crate::world::purpose::Purpose;
 use crate::world::store::ApiError;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::ProbeRequest as Flight;
 
 /// First request id for synthetic probes. Regular API clients count up from zero.

@@ -13,7 +13,7 @@ use crate::world::messages::effects::{Ctx, Notice};
 use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::ManifestSwapStep as SwapTurn;
 
 /// Period of the PLEG's relist. Source: `pkg/kubelet/kubelet.go` plegRelistPeriod.

@@ -5,7 +5,7 @@ use crate::world::ids::{AppId, FaultId, MasterId, NodeId, PodId, PoolId};
 use crate::world::messages::disturbance::{ControlPlaneProcess, Signal};
 use crate::world::store::{ApiError, DeliveryChange};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::CommandResponse as Answer;
 
 /// A node-level process that can be stopped and started in place.

@@ -14,7 +14,7 @@ pub use crate::world::components::cloud::{
 };
 pub use crate::world::components::kubelet::{CrashTarget, CrashTarget as Doomed, Registry};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::ControlPlaneProcess as MasterProcess;
 
 /// A termination signal sent to a process.

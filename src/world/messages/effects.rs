@@ -20,7 +20,7 @@ use crate::world::tables::serving::{Serving, ServingTable};
 use crate::world::tables::targets::{LbTarget, LbTargets};
 use crate::world::tables::watch::Watches;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{ApiResult as Outcome, ReplyPolicy as Reply};
 
 /// Shared state and output buffers for one simulation step. A component mutates only its own state; every other effect

@@ -8,7 +8,7 @@ use crate::world::store::{ApiError, Component, Endpoint, NodeReady};
 use crate::world::tables::watch::ClientKind;
 
 pub use crate::world::instance::LaunchFailure;
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{LaunchFailure as Refusal, LossCause as Loss, UpgradeUnit as Unit};
 
 /// Why a client request was lost.

@@ -13,7 +13,7 @@ use crate::world::tables::instance_index::InstanceIndex;
 use crate::world::traffic::{PodRequestMetrics, Traffic};
 
 pub use crate::world::instance::{Instance, RefusedLaunch};
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{ReportedState as Reported, TargetVersions as Goal, VisibleChanges as Changes, WatchedState as Sight};
 
 /// A control-plane static pod, as its mirror pod reports it. For etcd, this includes the health endpoint.

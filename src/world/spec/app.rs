@@ -7,7 +7,7 @@ use crate::engine::Dist;
 use crate::world::behaviour::removed_apis::RemovedApi;
 use crate::world::ids::{AppId, PoolId};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{PdbRule as BudgetRule, PdbSpec as BudgetSpec, PodController as Keeper, TemplateDefects as FlawSpec};
 
 /// How a workload's process reacts to SIGTERM.

@@ -3,7 +3,7 @@
 use crate::base::{Span, Version};
 use crate::engine::Dist;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::BalancingPolicy as Balance;
 
 /// Maximum number of pods on a control-plane node (kubelet `--max-pods`).

@@ -4,7 +4,7 @@ use crate::base::Span;
 use crate::engine::Dist;
 use crate::world::ids::MasterId;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::ControlPlaneProbeSpec as PlaneProbeSpec;
 
 /// The request that a synthetic probe sends.

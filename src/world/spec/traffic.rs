@@ -3,7 +3,7 @@
 use crate::base::{Rate, Ratio, Span, Time};
 use crate::world::ids::{AppId, PoolId};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{ClientGroupSpec as GroupSpec, ClientPlacement as Place, RequestModel as Settling};
 
 /// How a client group uses connections.

@@ -29,7 +29,7 @@ use crate::world::ids::{AppId, BudgetId, NodeId, PodId, PoolId, SetId, VolumeId,
 use crate::world::spec::{ClusterLayout, NodeLocation, Spec, UnhealthyEviction};
 use log::ChangeLog;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::ModifiedObject as Touched;
 
 /// The object that a committed write modified. Watchers are notified according to its kind.

@@ -3,7 +3,7 @@
 use crate::base::{Span, Time, Version};
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, SetId, ZoneId};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{DisruptedPod as Disrupted, PdbObject as BudgetObject, ReplicaSetObject as SetObject};
 
 /// `status.phase` of a pod.

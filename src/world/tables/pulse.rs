@@ -3,7 +3,7 @@
 use crate::base::{IdSet, IdVec, Span, Time};
 use crate::world::ids::NodeId;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{Heartbeat as Pulse, Heartbeats as Pulses};
 
 /// How often a kubelet renews its node's lease: a quarter of `nodeLeaseDurationSeconds` (40 s).

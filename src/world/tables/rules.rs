@@ -4,7 +4,7 @@ use crate::base::IdVec;
 use crate::world::ids::NodeId;
 use crate::world::store::Revision;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::ProxyRules as Rules;
 
 /// The EndpointSlice revision in each node's kube-proxy rules. Nodes that carry no client traffic stay at revision 0.

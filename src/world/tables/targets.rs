@@ -5,7 +5,7 @@ use std::ops::Range;
 use crate::base::IdVec;
 use crate::world::ids::{AppId, NodeId, PodId};
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{LbTarget as Target, LbTargets as Targets};
 
 /// A target of an external load balancer.

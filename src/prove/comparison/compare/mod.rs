@@ -28,7 +28,7 @@ use crate::sim::outcome::{ScenarioId, Verdict};
 use crate::sim::{self, MODEL_VERSION, OutcomeDetailLevel};
 use crate::strategy::TargetVersionUse;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{PairedComparison as Pair, run_shard as draw_part};
 
 /// One of the upgrade plans that are compared.

@@ -38,7 +38,7 @@ use crate::world::store::{Change, Component, Revision};
 use context::InstanceInfo;
 use manager::ControllerManager;
 
-// The names of earlier releases.
+// Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::ReconcileKey as Key;
 
 /// A work queue key: identifies the object to reconcile and the controller responsible for it.
