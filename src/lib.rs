@@ -56,7 +56,7 @@
 //! - `cli` (default): the `rollproof` command, text reports, charts and export formats.
 //! - `proptest`: scenario generators and the `check!` macro for property tests.
 
-// `cli` and shared test code name the library by the paths that other programs use.
+// Lets `cli` and the shared test code import this crate as `rollproof::...`, as external programs do.
 #[cfg(any(test, feature = "cli"))]
 extern crate self as rollproof;
 

@@ -1,6 +1,7 @@
 //! Entry point of the `rollproof` binary. The implementation is in `cli`.
 
-/// A faster allocator. With the system's, copying and freeing a cluster per fault takes 1/7 of the fault search.
+/// Faster than the system allocator, with which `rollproof prove` spends 1/7 of its search time copying and freeing the
+/// simulated cluster for each injected fault.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

@@ -125,8 +125,8 @@ impl ScenarioBuilder {
     /// assert!(wrong.expect_err("no such strategy").to_string().contains("kopps"));
     /// ```
     pub fn build(mut self) -> Result<Scenario, ScenarioError> {
-        // Write the strategy's name into the TOML only if it has no `[strategy]` table. Otherwise the parser switches
-        // strategies as `--strategy` does, and keeps the settings that both strategies have.
+        // If the TOML has no `[strategy]` table yet, create one with the selected strategy's name. If it has one, the
+        // parser replaces that strategy as `--strategy` does, and keeps the settings that both strategies have.
         if self.root.get("strategy").is_none()
             && let Some(name) = self.strategy.take()
         {

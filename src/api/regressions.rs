@@ -8,8 +8,8 @@ use crate::{BaselineFile, Proof, Verdict};
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct BaselineCheck {
-    /// `Refuted` if the result is worse than the accepted one, `Undecided` if a regression could be hidden, else
-    /// `Holds`. If no result was accepted for this scenario and strategy, the new result's own verdict.
+    /// `Refuted` if the new result is worse than the baseline, `Undecided` if a regression cannot be ruled out, and
+    /// otherwise `Holds`. If the baseline lacks this scenario and strategy, this is the new result's own verdict.
     pub verdict: Verdict,
     /// The ways in which the proof's result is worse than the accepted result (the baseline), one line each.
     pub regressions: Vec<String>,
@@ -27,7 +27,7 @@ pub enum BaselineError {
     /// The file has this format version, which only a newer release can read.
     #[error("unsupported baseline schema version {0}")]
     Schema(u32),
-    /// The accepted result was recorded with other `rollproof prove` options. Holds one line for each that differs.
+    /// The baseline was recorded with different `rollproof prove` options. Holds one message per differing option.
     #[error("the baseline was recorded with different proof options: {}", .0.join("; "))]
     OtherOptions(Vec<String>),
 }
@@ -106,8 +106,8 @@ impl BaselineFile {
         Ok(BaselineCheck { verdict, regressions, notes })
     }
 
-    /// Returns the accepted `rollproof prove` result of `scenario_name`, if any. Fails if that result was recorded with
-    /// options other than `proof_options`.
+    /// Returns the `rollproof prove` result that the baseline file records for `scenario_name`, if any. Fails if that
+    /// result was recorded with options other than `proof_options`.
     pub(crate) fn entry_with_same_proof_options(
         &self,
         scenario_name: &str,

@@ -12,11 +12,12 @@ use crate::sim::runbook::{ClusterStatus, CommandResult, simulate_runbook_command
 use crate::sim::{RunError, RunOptions};
 use crate::strategy::runbook::{Runbook, RunbookStep, statement_ranges};
 
-/// The first line of a session's runbook.
+/// The comment at the top of a script that is saved from an interactive `rollproof shell` session.
 pub(crate) const SAVED_RUNBOOK_HEADER: &str = "# Saved from `rollproof shell`.\n";
 /// The runbook name shown in the error messages of a `rollproof shell` session.
 const RUNBOOK_NAME_IN_ERRORS: &str = "shell";
-/// Maximum number of hanging commands in one shell statement, such as a loop, to which a timeout flag is added.
+/// `rollproof shell` adds a timeout flag to a command that would otherwise wait forever. This limits how many commands
+/// in one shell statement, such as a loop, get that flag.
 const MAX_TIMEOUT_FLAGS_PER_STATEMENT: usize = 16;
 
 /// Commands that are typed against a simulated cluster. They are never executed.
@@ -37,7 +38,7 @@ const MAX_TIMEOUT_FLAGS_PER_STATEMENT: usize = 16;
 pub struct Session {
     cluster: Scenario,
     seed: u64,
-    /// The runbook's text before its first command.
+    /// The part of the session's shell script that comes before its first command, such as a header comment.
     runbook_header: String,
     /// The runbook text that this session has added, in the pieces that `undo` removes. Each ends with a newline.
     runbook_entries: Vec<String>,
@@ -49,20 +50,20 @@ pub struct Session {
 pub struct SessionReply {
     /// The results of the entered commands that were simulated.
     pub commands: Vec<CommandResult>,
-    /// Whether a command would have waited forever, and was given [`Session::TIMEOUT`].
+    /// Whether an entered command would have waited forever, so a timeout of [`Session::TIMEOUT`] was added to it.
     pub timed_out: bool,
     /// The state of the simulated cluster after the last command.
     pub status: ClusterStatus,
 }
 
-/// Why a session did not accept its input. The session is unchanged.
+/// The reason that a simulated shell session rejected the entered commands. The session is left unchanged.
 #[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum SessionError {
     /// The input has a command that cannot be simulated.
     #[error("{0}")]
     Invalid(#[from] ScenarioError),
-    /// The input ends inside a quote, a loop or a continued line.
+    /// The input is an incomplete shell command: it has an unclosed quote or loop, or ends with a line continuation.
     #[error("the command is incomplete")]
     Incomplete,
     /// A command would wait forever, or a command in a loaded runbook fails and stops the runbook.
@@ -73,7 +74,8 @@ pub enum SessionError {
     Run(#[from] RunError),
 }
 
-/// A simulation of a runbook up to its last command.
+/// The result of simulating a script of upgrade commands. The simulation stops as soon as the last command returns or
+/// hangs, without waiting for the cluster to settle.
 struct SimulatedRunbook {
     scenario: Scenario,
     upgrade: Upgrade,
@@ -98,8 +100,8 @@ impl Session {
             return Err(SessionError::Stuck(Box::new(command.clone())));
         }
         let text = if text.is_empty() || text.ends_with('\n') { text.to_owned() } else { format!("{text}\n") };
-        // Find the byte offsets that split the runbook into the entries that `undo` removes one at a time. An entry
-        // starts at a statement's line, unless the previous statement ends on that line.
+        // Split the loaded script into chunks that `undo` removes one at a time. Each shell statement starts a new
+        // chunk at the beginning of its line, unless the previous statement ends on that same line.
         let (mut entry_starts, mut statement_end) = (Vec::new(), 0);
         for statement in statement_ranges(&text).unwrap_or_default() {
             let line = text[..statement.start].rfind('\n').map_or(0, |newline| newline + 1);
@@ -170,7 +172,8 @@ impl Session {
         self.runbook_header.clone() + &self.runbook_entries.concat()
     }
 
-    /// The scenario whose strategy is the session's runbook. `file` is the runbook's name in reports.
+    /// Returns a scenario that upgrades the cluster by running this session's commands as a script (a runbook). `file`
+    /// is the script's name in reports.
     ///
     /// # Errors
     /// If the cluster cannot be upgraded by any runbook.

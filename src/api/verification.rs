@@ -30,7 +30,8 @@ pub enum VerificationMethod {
     Hash,
     /// The runs recorded in the proof certificate were simulated again and their results compared.
     RepeatedRuns,
-    /// The stored result is from an older simulation model, so the search was repeated and only verdicts were compared.
+    /// The certificate was made with an older version of the simulation model, so its runs cannot be reproduced. The
+    /// whole `rollproof prove` search was run again, and only the final verdicts were compared.
     NewProof,
 }
 
@@ -101,8 +102,8 @@ impl CertificateFile {
         if let discrepancy @ Some(_) = certificate.forged(scenario) {
             return Ok(Verification { discrepancy, method: VerificationMethod::Hash, batches: 0, runs: 0 });
         }
-        // Count how often the search checks its time budget. If the recorded search ran out of time, the repeated
-        // search must stop at the same check.
+        // Measure time as the number of deadline checks, not by the clock. If the search that the certificate records
+        // ran out of time, this replay must stop at exactly the same point.
         let budget_check_count = AtomicU64::new(0);
         let is_over_budget = &|| certificate.was_over(budget_check_count.fetch_add(1, Ordering::Relaxed));
         let ExecOptions { jobs, progress, stop, .. } = *exec_options;
@@ -132,8 +133,8 @@ impl CertificateFile {
             (Some(batch), _) => {
                 Some(format!("running batch {batch} again gives a different result than the certificate records"))
             }
-            // Every repeated batch of runs matched the certificate, so this error comes from a recorded run in a batch
-            // that was not repeated.
+            // Only a sample of the certificate's runs was simulated again, and all of those matched. The error must
+            // therefore come from a recorded run outside that sample.
             (None, Err(SearchFailure::Broken { why, .. })) if batch_stride > 1 => {
                 Some(format!("a run recorded in the certificate cannot be reproduced: {why}"))
             }

@@ -8,7 +8,7 @@ use AliasedArgument::{Guide, List, Show};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum AliasedArgument {
     List,
-    /// The name passed to `rollproof show`. `--invariants` uses the same aliases for the names of invariants.
+    /// The NAME in `rollproof show NAME`, such as `pdb`. Its aliases also apply to the values of `--invariants`.
     Show,
     Guide,
 }

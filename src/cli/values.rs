@@ -13,7 +13,7 @@ use rollproof::report::formats::{self, Format};
 
 use super::aliases::{self, AliasedArgument};
 
-/// Maximum shard count for `--shard`. No `rollproof prove` search has this many batches of runs to distribute.
+/// Maximum N in `--shard K/N`. `rollproof prove` never has enough batches of runs to keep this many processes busy.
 const MAX_SHARD_COUNT: u32 = 10_000;
 
 pub(super) fn parse_run_format(name: &str) -> Result<&'static Format, String> {

@@ -15,13 +15,13 @@ use crate::base::Collect;
 type TomlSectionIndexes = (usize, Option<usize>);
 
 impl Diagnostics {
-    /// Removes duplicate diagnostics, and errors that may only be consequences of other errors.
+    /// Removes duplicate diagnostics, and cascading errors that may only be caused by another reported error.
     pub fn drop_followers(&self, root: &Table) {
         let mut reported = self.reported.borrow_mut();
         let malformed_indexes = std::mem::take(&mut reported.malformed_value_indexes);
         let problems = &mut reported.problems;
-        // Only an error about conflicting values can be caused by another error. A malformed value is an error of its
-        // own.
+        // Select the errors that could be cascading ones: those about values that conflict with each other. An error
+        // about a single malformed value never depends on another error.
         let may_follow = |(at, problem): (usize, &Diagnostic)| {
             problem.code == code::VALUE
                 && problem.severity == Severity::Error

@@ -98,7 +98,7 @@ pub(crate) const fn resource_setting(
     Setting { unit: resource.unit(), ..setting(key, kind, default, about, source) }
 }
 
-/// Declares the settings of a plain scenario table, as opposed to those of a strategy or fault kind.
+/// Declares the name, description and settings of an ordinary TOML table in a scenario, such as `[limits]`.
 pub(crate) const fn define_table(
     name: &'static str,
     about: &'static str,

@@ -1,4 +1,5 @@
-//! Generates the JSON Schema, the manual page and the listing of resolved settings from an `CatalogEntry`.
+//! Generates a JSON Schema, a manual page and a TOML listing of values from the settings that a `CatalogEntry`
+//! declares.
 
 use std::fmt::Write;
 

@@ -172,7 +172,8 @@ fn entry_index_or_insert_table(table: &mut Table, key: &Key) -> usize {
 fn remove_mutually_exclusive_keys(table: &mut Table, path: &[&str], exclusive_key_groups: &[&[&str]]) {
     let Some((last, parents)) = path.split_last() else { return };
     for group in exclusive_key_groups {
-        // A member of the group matches if it equals the end of `path`, as `pdb.min_available` does for any workload.
+        // A key in a group may be qualified with its parents, and matches if `path` ends with it. For example,
+        // `pdb.min_available` matches `app.web.pdb.min_available`.
         let is_in_group = group.iter().any(|member| {
             let mut steps = member.rsplit('.');
             steps.next() == Some(last)

@@ -25,7 +25,7 @@ pub struct CatalogEntry {
     pub name: &'static str,
     /// A one-line description of the strategy, fault kind or other item.
     pub about: &'static str,
-    /// A description of the item's simulated behaviour, in a few sentences.
+    /// A few sentences on how this upgrade strategy, fault kind or other component behaves in the simulation.
     pub details: &'static str,
     /// The settings of this strategy, fault kind or other item, in the order in which the manual lists them.
     pub settings: &'static [Setting],

@@ -54,7 +54,8 @@ type PhiloxKey = [u64; 2];
 pub struct Draw {
     /// The Philox key, until the first value is needed. Many random streams, as for a fixed delay, are never read.
     key: Option<u64>,
-    /// The Philox input counter while `key` is `Some`; afterwards, the generated random block.
+    /// Before the first value is drawn, the input counter of the Philox generator. Afterwards, its 128 random output
+    /// bits.
     counter_or_output: [u64; 2],
     values_drawn: u64,
 }
@@ -357,7 +358,8 @@ mod independence {
         }
     }
 
-    /// Tests that random values are independent over `count` consecutive values of each RNG key part and combination.
+    /// Asserts that random values look independent while one input of the generator, such as the seed, name or ordinal,
+    /// runs through `count` consecutive values.
     fn assert_rng_keys_independent(count: u64) {
         let draws = Draws::new(1, 16);
         let purposes = Draws::new(3, 1 << 16);

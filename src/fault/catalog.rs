@@ -4,9 +4,9 @@ pub use super::entry::{FaultDuration, FaultDuration as Lasting, FaultEntry, Faul
 use super::{api, cloud, etcd, kubelet, leader_elected, node, pods, services, upgrade_tool};
 use crate::config::nearest;
 
-/// The fault kinds most likely to make an upgrade fail. All default kinds were injected into 17 scenarios that pass
-/// without faults, mostly from `scenarios/strategies`. Each of these kinds made 5 to 20% of its runs fail, the next
-/// kind 2%, and every other kind under 1%.
+/// The seven fault kinds most likely to make an upgrade fail. Measured by injecting every default fault kind into 17
+/// scenarios that pass without faults, mostly from `scenarios/strategies`. With each of these kinds, 5 to 20% of the
+/// runs failed. With the eighth worst kind 2% failed, and with every other kind under 1%.
 pub(crate) static MOST_DAMAGING_FAULT_KINDS: [&FaultEntry; 7] = [
     &pods::POD_DELETE,
     &node::NODE_POWER_OFF,

@@ -56,7 +56,7 @@ pub use self::{FaultActions as Strike, FaultDuration as Lasting};
 pub struct FaultEntry {
     /// The fault kind's name, description and settings.
     pub entry: &'static CatalogEntry,
-    /// The set of fault kinds that this kind belongs to.
+    /// This fault kind's category, by which `rollproof prove --kinds` selects the faults to inject.
     pub set: FaultSet,
     /// The type of target that the fault can be injected into.
     pub aim: FaultTargetKind,
@@ -70,8 +70,8 @@ pub struct FaultEntry {
 /// Named sets of fault kinds, as accepted by `rollproof prove --kinds`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FaultSet {
-    /// The few fault kinds of `Independent` that `rollproof prove` also injects two at a time. Each has a single target
-    /// and is recoverable.
+    /// A small subset of `Independent`: the fault kinds that `rollproof prove` injects in pairs as well as alone. Each
+    /// has a single target and is recoverable.
     Core,
     /// Fault kinds that affect one node, process, link, disk or pod for a limited time.
     Independent,

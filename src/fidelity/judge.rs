@@ -38,10 +38,10 @@ pub const RESOLUTION: i64 = 10;
 
 /// Resolution of times observed through an API watch, in milliseconds.
 ///
-/// Watch events pass through etcd, the API server and the measurement script, all on the same two cores, and arrive in
-/// bursts. In `upgradeworkers`, three sequential evictions and their endpoint removals share one timestamp (22.644), 94
-/// ms after the drain's first eviction was seen. In another drain, an endpoint's removal was seen 251 ms before the
-/// deletion that caused it.
+/// On the real test cluster, etcd, the API server and the watching client share two cores, so watch events arrive in
+/// bursts. In the `upgradeworkers` experiment, three sequential evictions and their endpoint removals share one
+/// timestamp (22.644), 94 ms after the drain's first eviction was seen. In another drain, an endpoint's removal was
+/// seen 251 ms before the deletion that caused it.
 pub const RESOLUTION_OF_WATCHES: i64 = 50;
 
 /// Sentinel time for an event that never happened. It ranks after all real times.
@@ -66,12 +66,12 @@ pub struct MetricSamples {
     pub name: String,
     /// The unit of the values.
     pub unit: Unit,
-    /// The metric's category, by which the interval coverage tests are grouped.
+    /// The metric's category, such as request counts or pod timings. Some statistical tests are run once per category.
     pub aspect: MetricCategory,
     /// The model parameter that was calibrated from this metric, if any. Such a metric is not tested.
     pub fitted: Option<&'static str>,
-    /// The measured duration in seconds of the whole operation, such as a drain. It is set only for metrics that give
-    /// the time of a lost request, whose simulated values may vary by about that much.
+    /// How long the whole operation, such as a drain, took on the real cluster, in seconds. Set only for metrics that
+    /// say when a request was lost, because their simulated values are allowed to spread over about that duration.
     pub act: Option<f64>,
     /// Measured values, in input order.
     pub measured: Vec<MeasuredValue>,

@@ -1,9 +1,9 @@
 //! Validates the simulator against real Kubernetes binaries, measured in network namespaces on one host.
 //!
-//! Each measured [`Measurement`] names its [`Experiment`] and parameters; lines with equal parameters are repetitions.
-//! The experiment turns the parameters into a scenario, which is simulated with many seeds. The same named metrics,
-//! called [rows](row), are extracted from each measurement and each simulated run. [`judge`] compares them
-//! statistically, and [`report::FidelityReport`] holds the results. [`bundled`] is the bundled data.
+//! Each [`Measurement`] is one real-cluster run of an [`Experiment`]; runs with equal parameters are repetitions. The
+//! experiment turns the parameters into a scenario, which is simulated with many seeds. The same named [metrics](row)
+//! are extracted from each measurement and each simulated run. [`judge`] compares them statistically, and
+//! [`report::FidelityReport`] holds the results. [`bundled`] returns the measurement files that ship with the crate.
 
 pub mod experiments;
 pub mod judge;
@@ -332,8 +332,8 @@ fn repetition_from_measurement(measurement: &Measurement) -> Repetition {
     }
 }
 
-/// Returns the rank and description of the worse of two metrics: `worst` and `row`. A metric that differs from the
-/// measurements is worst, by smallest p-value. Next comes one whose simulated values vary too widely.
+/// Returns the rank and description of whichever metric matches the real cluster worse: `worst` (so far) or `row`. A
+/// significant difference ranks worst, smallest p-value first. Next comes a simulated spread above the allowed limit.
 fn worse_of_two_mismatched_metrics(
     worst: Option<(f64, String)>,
     case: &ExperimentConfig,

@@ -26,7 +26,7 @@ pub struct FidelityReport {
     pub first: Option<String>,
     /// The number of metrics with each comparison result, such as matching or differing significantly.
     pub rows: Totals,
-    /// Tests of whether measured values fall in the simulated intervals as often as expected.
+    /// Tests of whether real-cluster values fall in the central 50% and 90% of the simulated values about that often.
     pub coverage: Vec<Coverage>,
     /// The results of each experiment.
     pub families: Vec<ExperimentResult>,
@@ -43,7 +43,7 @@ pub struct Totals {
     pub fit: u64,
     /// Metrics whose simulated and measured values differ significantly.
     pub off: u64,
-    /// Metrics whose simulated values vary too widely.
+    /// Metrics whose simulated values have a larger interquartile range than the real-cluster measurements justify.
     pub too_wide: u64,
     /// Metrics that were not tested because all their measurements came from an overloaded host.
     pub not_judged: u64,
@@ -175,14 +175,15 @@ pub struct Coverage {
     pub of: u64,
     /// The expected number of measured values inside the simulated interval if the model is correct.
     pub expected: f64,
-    /// The p-value of the test that too few measured values fall in or near the simulated interval.
+    /// The p-value for the measured values falling in or near the simulated interval less often than a correct model
+    /// predicts.
     pub p_few: f64,
     /// The p-value of the test that too many measured values fall inside the simulated interval.
     pub p_many: f64,
-    /// The smaller p-value of the tests for too few and too many values in the interval, corrected for the number of
-    /// tests.
+    /// The smaller of `p_few` and `p_many`, corrected for the number of statistical tests that were run.
     pub p_corrected: f64,
-    /// Whether measured values fall in the simulated interval as often as expected.
+    /// Whether the test passed: real-cluster values fall in the simulated interval about as often as a correct model
+    /// predicts.
     pub fits: bool,
 }
 

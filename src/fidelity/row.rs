@@ -15,8 +15,8 @@ pub enum Unit {
     Seconds,
 }
 
-/// The category of a metric. Metrics in one category from the same measured run are strongly correlated, so the
-/// coverage test uses only one metric per run and category.
+/// The category of a metric, such as request counts or pod timings. Metrics of one category from the same real-cluster
+/// run are strongly correlated, so only one of them counts when values inside the simulated intervals are tallied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum MetricCategory {

@@ -33,8 +33,8 @@ pub use self::MAX_IQR_RATIO as MULTIPLE;
 /// comes from the measured values, such as their median; see [`limit`].
 pub const MAX_IQR_RATIO: f64 = 1.5;
 
-/// The smallest scale, in seconds, that [`limit`] uses for a time metric. Readiness probes, the kubelet's PLEG and
-/// kube-proxy's sync all have periods of 1 s, so times vary by that much.
+/// For a time metric, [`limit`] allows for a variation of at least this many seconds. Readiness probes, the kubelet's
+/// PLEG and kube-proxy's sync all have periods of 1 s, so times vary by that much.
 pub const TIME_FLOOR: f64 = 1.0;
 
 /// Returns the largest acceptable interquartile range of a metric's simulated values, or `None` if `measured` is empty.

@@ -1,5 +1,5 @@
-//! Writes the scenario's `[assumed]` table, which lists the values that the import had to guess. The upgrade is later
-//! simulated again with worse values for them.
+//! Writes the scenario's `[assumed]` table, which lists the values that the manifests lack and the import had to guess,
+//! such as start-up times. The upgrade is later simulated again with more pessimistic values for them.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -18,8 +18,8 @@ const ASSUMPTIONS_TOML_TABLE_HEADER: &str = "
 /// The scenario's default start-up time, which applies if the import writes no `start_up`.
 const DEFAULT_START_UP_TIME_TOML: &str = "start_up = { uniform = [\"500ms\", \"2s\"] }";
 const DEFAULT_CONNECTION_SETTINGS_TOML: &str = "connections = \"new\", idempotent = true";
-/// Pairs of a category of assumed values and the workload setting that belongs to it. The categories are the keys of
-/// the scenario's `[assumed]` table.
+/// Each key of the scenario's `[assumed]` table (its list of guessed values), paired with the workload setting that it
+/// covers, such as `("load-balancer", "load_balancer.preset")`.
 const ASSUMPTION_CATEGORY_AND_KEY_PAIRS: [(&str, &str); 10] = [
     ("catch-up", "replication.catch_up"),
     ("client-retry", "replication.client_retry"),
@@ -67,8 +67,8 @@ impl AssumedValuesByTopic {
         let mut has_clients = app.has_key("router");
         for row in app.lines.iter().filter(|row| matches!(row.origin, Origin::Guessed(_))) {
             let Some(path) = row.key.strip_prefix("traffic.") else { continue };
-            // The key is `traffic.GROUP` for a whole group of clients, or `traffic.GROUP.SETTING` if the user overrode
-            // some of the group's settings.
+            // The scenario key is `traffic.GROUP` if one inline table holds all settings of a group of simulated
+            // clients, or `traffic.GROUP.SETTING` if the user overrode some of them.
             let (group, key) = path.split_once('.').unwrap_or((path, ""));
             let (rps, assumes_connections) = match key {
                 "" => (
@@ -124,7 +124,7 @@ fn format_toml_assignment(row: &TomlLine) -> String {
     format!("{} = {}", row.key.rsplit('.').next().unwrap_or_default(), row.value)
 }
 
-/// Returns the value of `key` in the inline table that is the value of a scenario line, as TOML.
+/// Looks up `key` in a TOML line of the form `name = { key = value }`, and returns the value as TOML text.
 fn inline_table_value(line: &TomlLine, key: &str) -> Option<String> {
     let mut sources = Sources::new();
     let id = sources.add("row", &format!("row = {}", line.value));

@@ -21,7 +21,7 @@ pub mod code {
     /// A kind that could change the simulation's result could not be listed from a live cluster. The message's `place`
     /// is the kind, such as `Node` or `Cluster.postgresql.cnpg.io`.
     pub const DENIED: &str = "E0320";
-    /// A custom resource kind could not be listed from a live cluster. The kind cannot affect the simulation's result.
+    /// A custom resource kind could not be listed from a live cluster, but it is one that cannot affect an upgrade.
     pub const NOT_LISTED: &str = "E0321";
     /// kubectl, kustomize or helm is missing or failed.
     pub const PROGRAM: &str = "E0322";

@@ -52,8 +52,8 @@ pub(super) fn top_level_scenario_table(cluster: &Cluster) -> ScenarioTable {
 }
 
 pub(super) fn start_version(cluster: &Cluster, request: &UpgradeRequest<'_>) -> Sourced<Version> {
-    // The upgrade starts from the API server's version, unless that is already the target. It then starts from the
-    // version of the nodes.
+    // Start from the API server's version. If the API server is already at the target version, only the nodes remain to
+    // be upgraded, so start from their version.
     let is_start_version = |server: &ServerVersion| {
         cluster.version.is_none() || request.target_version.is_none_or(|to| server.version < to)
     };

@@ -21,9 +21,9 @@ pub struct Workload {
     pub name: String,
     /// The name of the first container that serves the workload's Services.
     pub container: String,
-    /// Whether the container named in `container` has a preStop hook that does more than sleep.
+    /// Whether the workload's first serving container (`container`) has a preStop hook that does more than sleep.
     pub hook: bool,
-    /// The first port that the container named in `container` declares, if any.
+    /// The first port of the workload's first serving container (`container`), if it declares any.
     pub port: Option<String>,
     /// The labels of the workload's pods.
     pub labels: Vec<(String, String)>,

@@ -24,10 +24,10 @@ pub(crate) fn is_yaml_file_name(name: &str) -> bool {
     name.ends_with(".yaml") || name.ends_with(".yml")
 }
 
-/// A validated lab. Nothing in it is ever read from a student's directory.
+/// A validated training exercise (a lab). It is never read from a student's directory, so students cannot alter it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LabDefinition {
-    /// Identifies the lab in students' directories.
+    /// The lab's name, such as `drain`. A student's directory records it to say which lab it belongs to.
     pub(crate) name: String,
     /// The lab's position among the built-in labs, from 1.
     pub(crate) number: Option<usize>,
@@ -84,7 +84,8 @@ pub(crate) struct SettingLimit {
     pub(crate) reason: String,
 }
 
-/// The value of a limited setting. Only values of the same variant are compared.
+/// A count or a duration: the value of a scenario setting that a lab sets a maximum for, or that maximum. A count is
+/// never compared with a duration.
 #[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
 pub(crate) enum CountOrDuration {
     Count(u64),
@@ -148,7 +149,7 @@ pub(crate) struct Question {
 }
 
 impl LabDefinition {
-    /// The lab's number or name, as in `lab 3`.
+    /// The lab's number if it has one, or else its name.
     pub(crate) fn id(&self) -> String {
         self.number.map_or_else(|| self.name.clone(), |number| number.to_string())
     }

@@ -20,7 +20,8 @@ type KeyPath = Vec<String>;
 /// The contents of a file, regardless of comments, formatting and key order.
 #[derive(Debug, Default)]
 pub(super) struct FileValuesByKeyPath {
-    /// The scalars, unnamed lists and empty tables. A path has several values if two objects or elements share a name.
+    /// The file's leaf values by key path: scalars, lists whose elements have no `name`, and empty tables. A path has
+    /// several values if two Kubernetes objects or list elements share a name.
     values: BTreeMap<KeyPath, Vec<Value>>,
     /// For each list whose elements have a `name` field, those names in file order.
     table_name_order: BTreeMap<KeyPath, Vec<String>>,

@@ -27,7 +27,7 @@ const MAX_LAB_GRADING_SEEDS: u64 = 200;
 const LAB_MAX_FAILURE_RATE: f64 = 0.015;
 /// The confidence level at which grading a lab must show the failure rate to be below `LAB_MAX_FAILURE_RATE`.
 const GRADING_CONFIDENCE_LEVEL: f64 = 0.9;
-/// The seed of the traced run on which a lab's requirements and checks are evaluated.
+/// The random seed of the one traced simulation run that is inspected to check a student's lab solution.
 pub(super) const LAB_GRADING_RUN_SEED: u64 = 1;
 
 #[derive(Clone, Debug)]

@@ -36,7 +36,7 @@ fn scenario_settings_with_defaults(scenario: &Scenario) -> FileValuesByKeyPath {
         .expect("a resolved scenario is not valid TOML")
 }
 
-/// Reads a value as an amount of the same type as `max`.
+/// Parses a TOML value as a count if `max` is a count, or as a duration if `max` is a duration.
 fn parse_value_as_limit_type(max: CountOrDuration, value: &Value) -> Option<CountOrDuration> {
     match max {
         CountOrDuration::Count(_) => {

@@ -1,5 +1,5 @@
-//! Requirements that every lab places on a solution beyond the invariants, which an upgrade that does nothing
-//! would trivially satisfy.
+//! Checks that apply to a student's solution in every lab, such as that all nodes end up upgraded. Without them, a
+//! solution could avoid every outage by not upgrading anything.
 
 use std::collections::BTreeSet;
 

@@ -19,8 +19,8 @@ pub(crate) struct LabWithDefects {
 }
 
 impl LabWithDefects {
-    /// Converts labs of the older [`Lab`] type. Each input is `((lab number, lab), whether its reference solution
-    /// passed)`.
+    /// Converts labs of the older [`Lab`] type, and records a defect for each whose reference solution failed. Each
+    /// input is `((lab number, lab), whether its reference solution passed)`.
     pub(crate) fn from_labs_and_solution_results(labs_and_passed: &[((usize, &Lab), bool)]) -> Vec<LabWithDefects> {
         let convert = |((number, lab), passes): &((usize, &Lab), bool)| LabWithDefects {
             lab: lab.to_numbered_definition(*number),

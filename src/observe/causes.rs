@@ -28,13 +28,14 @@ enum EventSubject {
     EndpointPropagation(AppId),
     /// A step of the upgrade plan.
     UpgradeStep(UpgradeUnit),
-    /// etcd and the Kubernetes API as a whole, and their control-plane and operator clients.
+    /// etcd and the Kubernetes API as a whole, including their use by leader-elected components and upgrade tools.
     ControlPlane,
     /// An injected fault, which is relevant to every event that follows from it.
     Fault,
     /// An effect on client requests. Such an event never counts as the cause of another event.
     ClientRequests,
-    /// An event that causes nothing: the end of a step or of the upgrade, or a cordon.
+    /// An event that is never listed as the cause of another: the end of an upgrade step or of the upgrade, or a
+    /// cordon.
     NoEffect,
 }
 
@@ -73,8 +74,8 @@ fn event_subject(fact: &Fact) -> EventSubject {
         Fact::ClientServed { client, .. } => match client {
             ClientKind::Kubelet(node) | ClientKind::Proxy(node) => EventSubject::Node(node),
             ClientKind::Router(pod, _) => EventSubject::Pod(pod),
-            // Leader-elected components and upgrade tools lose API access through etcd or API server failures, so their
-            // own node is not the subject.
+            // Leader-elected components and upgrade tools lose API access when etcd or an API server fails. So
+            // attribute the event to the control plane, not to the node that they run on.
             ClientKind::Elected(..) | ClientKind::Operator(_) => EventSubject::ControlPlane,
         },
         // A leadership change is caused by another instance failing, so it concerns the whole control plane.
@@ -92,7 +93,8 @@ fn event_subject(fact: &Fact) -> EventSubject {
     }
 }
 
-/// Whether the trace event starts a causal chain: an active upgrade step, a workload rollout or a fault.
+/// Whether the trace event can be the root cause of later events: the start of an upgrade phase that changes the
+/// cluster, a workload rollout or an injected fault.
 fn is_root_cause(fact: &Fact) -> bool {
     match fact {
         Fact::StepBegan { phase, .. } => phase_changes_cluster(*phase),
@@ -240,7 +242,8 @@ fn node_name_without_replacement_suffix(names: &DisplayNames, node: NodeId) -> O
     names.nodes.get(node).and_then(|label| label.split('.').next())
 }
 
-/// Returns the backend and the entry point of the client group in an event about lost or at-risk requests.
+/// For an event about lost or at-risk requests, returns the workload that answers them and the workload that clients
+/// connect to, such as an ingress controller. `None` for other events.
 fn backend_and_proxy_workloads(fact: &Fact, names: &DisplayNames) -> Option<[AppId; 2]> {
     match *fact {
         Fact::RequestsLost { group, .. }
@@ -314,7 +317,8 @@ fn cause_indices(trace: &Trace, effect_index: usize) -> BTreeSet<usize> {
     }
     let subjects = ObjectsInCausalChain::from_event(fact, trace);
     let indices = collect_cause_indices(subjects, trace, effect_index);
-    // No cause concerns the pod itself. Search the other pods and nodes on the request path, then endpoint removals.
+    // Nothing that happened to the pod itself explains the lost requests. Try the other pods and nodes that the
+    // requests pass through and, failing that, the workload's endpoint removals.
     if indices.is_empty() && pod_and_loss_cause(fact).is_some() {
         let whole_path =
             ObjectsInCausalChain { request_path: subjects.request_path, ..ObjectsInCausalChain::default() };

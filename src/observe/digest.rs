@@ -1,8 +1,8 @@
-//! The run digest: a hash of all trace events (`Fact`s) in emission order.
+//! The run digest: a hash of all trace events (`Fact`s) in the order in which they were emitted.
 //!
-//! Each event is encoded as a fixed tag, the stable names of its subjects, and little-endian integers. Floats, causal
-//! links and dense IDs are excluded. A new kind of event gets a new tag, so digests of runs that do not emit it stay
-//! the same.
+//! Each event is encoded as a fixed number for its kind, the names of the objects involved, and little-endian integers.
+//! Floats, links between events and allocation-order IDs are excluded. A new kind of event gets a new number, so
+//! digests of runs that do not emit it stay the same.
 
 use super::ObservedEvent;
 use crate::base::{Id, Name, Version, name::mix};
@@ -14,7 +14,7 @@ use crate::world::tables::watch::ClientKind;
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::StableNames as Named;
 
-/// Maps IDs to stable names, so that the digest does not depend on the order in which IDs were allocated.
+/// Maps object IDs to names, so that a run's trace hash does not depend on the order in which IDs were allocated.
 pub trait StableNames {
     /// Returns the pod's stable name.
     fn pod(&self, pod: PodId) -> Name;

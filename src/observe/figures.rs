@@ -388,8 +388,8 @@ impl RunStatistics {
         occurrence: Occurrence,
     ) {
         let app = pod.app;
-        // Do not check PDBs when an operator deletes its own pod: it checks safety itself, and its PDB often blocks
-        // all.
+        // Skip the PDB check when an operator deletes one of its own pods. The operator decides itself whether that is
+        // safe, and its PDB often forbids every eviction.
         if self.pod_removals.last_operator_deletion_event == Some(occurrence.event) {
             return;
         }

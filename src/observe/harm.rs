@@ -209,7 +209,8 @@ impl WorkloadImpactTracker {
                 RequestFailureSymptom::StaleDnsCache
             }
             (LossCause::NoEndpoint, _) => {
-                // Blame the proxy or backend workload if it has no Ready pod. Otherwise stale endpoints are to blame.
+                // If the ingress controller or the backend workload has no Ready pod, blame that workload. Otherwise
+                // blame stale endpoints on the node or load balancer.
                 let without_pods =
                     [entry, clients.app].into_iter().find(|app| state.statistics.apps[*app].healthy == 0);
                 return without_pods.map_or((entry, RequestFailureSymptom::NodeOrLoadBalancer), |app| {

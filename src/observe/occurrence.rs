@@ -1,4 +1,4 @@
-//! A point in a run.
+//! Identifies when something happened in a run, by simulated time and simulation event.
 
 use crate::base::Time;
 

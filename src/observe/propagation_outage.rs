@@ -10,9 +10,9 @@ use crate::world::messages::fact::Fact;
 use crate::world::store::{ApiError, Component};
 use crate::world::tables::watch::ClientKind;
 
-/// A component's outage is blamed for dropped requests only if it covers more than 1/N of the time in which they could
-/// be dropped. With 10, a leader change (17 s) matters within the 100 s for which a lost node goes unnoticed, but a
-/// reconnect does not.
+/// An outage of a component such as kube-controller-manager is blamed for dropped requests only if it covers more than
+/// 1/N of the period in which they could be dropped, where N is this value. For example, when a lost node goes
+/// unnoticed for 100 s, a 17 s leader change is blamed, but a brief reconnection is not.
 const MAX_LOSS_WINDOW_TO_OUTAGE_RATIO: u64 = 10;
 /// Two periods at risk of dropping requests count as equally long if they differ by no more than this.
 const LOSS_WINDOW_LENGTH_TOLERANCE: Span = Span::millis(1);
@@ -66,7 +66,8 @@ impl EndpointPropagationComponent {
 }
 
 impl EndpointPropagationOutage {
-    /// Finds the component outage that best explains the longest risk of dropped requests, if it overlaps enough.
+    /// Finds the kubelet, proxy or kube-controller-manager outage that prolonged the run's longest period at risk of
+    /// dropping requests. `None` if no outage covers more than a tenth of that period.
     pub(crate) fn find_in(trace: &Trace) -> Option<EndpointPropagationOutage> {
         let (pod, exposure) = longest_request_loss_window(trace)?;
         let host = pod.and_then(|pod| *trace.hosts.get(pod)?);
@@ -101,8 +102,8 @@ pub(crate) fn longest_request_loss_window(trace: &Trace) -> Option<(Option<PodId
     nearly_equal.min_by_key(|(_, period)| period.start_event_index).map(|((_, pod, _), period)| (pod, period))
 }
 
-/// If the event starts (`true`) or ends an outage of a component that passes on the status of pods on node `host`,
-/// returns that component. These are the node's kubelet, kube-controller-manager and all proxies.
+/// If the event starts or ends an outage of a component that propagates endpoint changes, returns that component and
+/// `true` for a start. The components are the kubelet of node `host`, kube-controller-manager and all proxies.
 fn component_outage_start_or_end(fact: &Fact, host: Option<NodeId>) -> Option<(EndpointPropagationComponent, bool)> {
     match *fact {
         Fact::ClientServed { client, served } => {

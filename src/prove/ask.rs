@@ -14,7 +14,7 @@ pub use self::{ProveOptions as Ask, UnknownFaultKind as UnknownKind, UnknownInva
 pub struct ProveOptions {
     /// The maximum number of faults injected in one run.
     pub faults: u32,
-    /// The fault kinds to inject, in catalog order.
+    /// The fault kinds to inject, such as `pod-crash`, in the order in which the simulator defines them.
     pub kinds: Vec<&'static FaultEntry>,
     /// The invariants to check. `None` selects those of the scenario.
     pub laws: Option<Vec<&'static str>>,
@@ -31,18 +31,19 @@ pub struct ProveOptions {
     pub faults_per_hour: Option<f64>,
 }
 
-/// The limit on faults in one run. Higher numbers could only be sampled sparsely.
+/// The most faults that can be requested per run. With more, a search could try only a tiny share of the combinations.
 pub const FAULTS_MAX: u32 = 4;
 
-/// The limit on seeds for each number of faults, which takes a few days to run.
+/// The most seeds that can be requested for each number of faults. Running this many takes a few days.
 pub const SEEDS_MAX: u64 = 1_000_000_000;
 
-/// The limit on faults per hour. Above it, an upgrade of a few minutes has more faults than a search injects.
+/// The highest fault rate that can be requested, per hour. At a higher rate, even an upgrade of a few minutes would
+/// have more faults than a search injects into one run.
 pub const RATE_MAX: f64 = 3_600.0;
 
 impl Default for ProveOptions {
-    /// The defaults of `rollproof prove`: inject each independent fault kind at every injection point, and sample seeds
-    /// until the failure rate is below 0.1% at 95% confidence.
+    /// The defaults of `rollproof prove`: inject one temporary fault per run into a single component, throughout the
+    /// upgrade. Sample seeds until the failure rate is shown to be below 0.1% at 95% confidence.
     fn default() -> ProveOptions {
         ProveOptions {
             faults: 1,
@@ -84,7 +85,8 @@ impl ProveOptions {
             .then(|| format!("--confidence must be greater than 0 and less than 1, but is {}", self.confidence))
     }
 
-    /// These options with one fault per run, and without the static checks and the weighting by fault rate.
+    /// A copy of these options for a helper search, such as one that tests a fix. It injects one fault per run, skips
+    /// the static checks and ignores `faults_per_hour`.
     pub(super) fn for_nested_search(&self) -> ProveOptions {
         ProveOptions { faults: 1, statics: false, faults_per_hour: None, ..self.clone() }
     }

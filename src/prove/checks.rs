@@ -287,8 +287,8 @@ fn check_no_pdb(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     })
 }
 
-/// Runs a static check on each PodDisruptionBudget that can affect a drain. `applies` receives the PDB's allowed
-/// evictions and its pod count.
+/// Reports each PodDisruptionBudget that can affect a drain and for which `applies(allowed_evictions, pod_count)` is
+/// true. Needs no simulation.
 fn check_pdbs(
     index: &ScenarioIndex<'_>,
     cause: Cause,

@@ -3,29 +3,29 @@
 use crate::base::Collect;
 use crate::config::{Diagnostics, InputLocation, Key, Sources, Table, Value, ValueKind, parse};
 
-/// A TOML string without a source location.
+/// Builds a TOML string value. It comes from no input file, so it has no file position.
 pub(crate) fn string_value(text: &str) -> Value {
     Value { kind: ValueKind::String(text.to_owned()), place: InputLocation::Nowhere }
 }
 
-/// A TOML integer without a source location.
+/// Builds a TOML integer value. It comes from no input file, so it has no file position.
 pub(crate) fn integer_value(number: i64) -> Value {
     Value { kind: ValueKind::Integer(number), place: InputLocation::Nowhere }
 }
 
-/// A TOML array without a source location.
+/// Builds a TOML array value. It comes from no input file, so it has no file position.
 pub(crate) fn array_value(items: Vec<Value>) -> Value {
     Value { kind: ValueKind::Array(items), place: InputLocation::Nowhere }
 }
 
-/// A TOML table without a source location.
+/// Builds a TOML table value. It comes from no input file, so it has no file position.
 pub(crate) fn table_value(entries: Vec<(&str, Value)>) -> Value {
     let key = |name: &str| Key { name: name.to_owned(), place: InputLocation::Nowhere };
     let entries = entries.into_iter().map(|(name, value)| (key(name), value)).collect_vec();
     Value { kind: ValueKind::Table(Table { entries, place: InputLocation::Nowhere }), place: InputLocation::Nowhere }
 }
 
-/// Builds a table without source locations from keys and their values as TOML text.
+/// Builds a TOML table from pairs of a key and its value in TOML syntax. The entries have no file positions.
 pub(crate) fn table_from_toml_pairs(keys: &[(String, String)]) -> Value {
     let text: String = keys.iter().map(|(key, value)| format!("{key} = {value}\n")).collect();
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
@@ -34,7 +34,7 @@ pub(crate) fn table_from_toml_pairs(keys: &[(String, String)]) -> Value {
     without_locations(&Value { kind: ValueKind::Table(read), place: InputLocation::Nowhere })
 }
 
-/// A copy of the value without source locations, which would refer to generated text.
+/// Returns a copy of the TOML value without file positions, which would point into generated text that users never see.
 fn without_locations(value: &Value) -> Value {
     match &value.kind {
         ValueKind::Array(items) => array_value(items.iter().map(without_locations).collect_vec()),

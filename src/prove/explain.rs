@@ -74,9 +74,10 @@ pub(super) fn chain_to_first_violation(finished: &FinishedRun, reason: &Reason) 
     }
 }
 
-/// Whether a trace event is an instance of the violation `reason`. `cause` is the loss cause of a `no-loss` violation.
+/// Whether the trace event `fact` is of the kind that caused the violation `reason`. If the violation is about lost
+/// requests, they must have been lost in the way that `cause` gives.
 fn event_shows_violation(reason: &Reason, cause: Option<LossCause>, fact: &Fact) -> bool {
-    // Each cause of lost requests is reported as its own violation, so a loss with another cause is not this violation.
+    // Lost requests are reported as one violation per cause, so ignore requests that were lost for a different cause.
     let is_another = matches!(fact, Fact::RequestsLost { loss, .. }
         if reason.law == laws::NO_LOSS && cause != Some(*loss));
     reason.law != LIMIT && !is_another && laws::can_violate(&reason.law, fact)

@@ -1,8 +1,8 @@
-//! Which runs a search simulates: its fixed seed, its coverage of fault injections, and its shard.
+//! Options that select the runs of a search: its seed, whether similar faults are skipped, and its shard.
 
 use crate::base::Name;
 
-/// The seed of the runs in which faults are enumerated.
+/// The random seed of all runs that inject faults systematically by kind, target and time, rather than at random.
 pub const ENUMERATED_SEED: u64 = 1;
 
 /// Whether a search simulates every possible fault injection in full, or takes shortcuts.
@@ -15,7 +15,8 @@ pub enum InjectionCoverage {
     Every,
 }
 
-/// Options for a proof (a search over seeds and faults): coverage, early termination and sharding.
+/// Options of a fault search: whether to skip similar faults, whether to stop at the first failure, and which shard to
+/// run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SearchOptions {
     /// Whether every fault injection is simulated, or equivalent ones are skipped.

@@ -156,8 +156,9 @@ impl Patch {
         Ok(Patch::from_draft(advice, plan_patches(files, options, scenario.spec.control_plane.from, &requests)?))
     }
 
-    /// Like [`Patch::new`], for manifests in which the workloads have other names than in the scenario. `path` returns
-    /// a change's scenario key with the manifests' name. If the files cannot be imported, all changes are manual.
+    /// Like [`Patch::new`], for manifests whose workload names differ from the scenario's. `path` returns a change's
+    /// key, such as `app.web.replicas`, using the name in the manifests. If the files cannot be imported, all changes
+    /// are manual.
     #[cfg(feature = "cli")]
     pub(crate) fn with_renamed_workloads(
         advice: &Advice,
@@ -226,9 +227,9 @@ impl Patch {
         import(&self.draft.patched_input, options)
     }
 
-    /// Simulates `patched`, the scenario of [`Patch::import`], on seeds 1 to `seeds`, without and with the manual
-    /// changes. Once [`ExecOptions::over`] is true, it simulates no further seeds but the first, and each
-    /// [`PatchTrial`] counts those that ran.
+    /// Simulates the patched manifests (`patched`, from [`Patch::import`]) on seeds 1 to `seeds`, first as they are and
+    /// then with the manual changes too. If the time budget runs out ([`ExecOptions::over`]), the remaining seeds are
+    /// skipped, but seed 1 always runs. Each [`PatchTrial`] counts the seeds that ran.
     ///
     /// # Errors
     /// If a run is stopped or cannot finish.
@@ -258,7 +259,8 @@ fn to_patch_request(path: String, change: &AdvisedChange) -> SettingChangeReques
     }
 }
 
-/// The manual instruction for a change to an operator's custom resource or webhook. `None` for any other change.
+/// Returns the instruction for the user to edit an operator's custom resource or webhook by hand. `None` if the change
+/// concerns neither.
 fn operator_edit_instruction(change: &AdvisedChange, advice: &Advice) -> Option<String> {
     let is_operators = change.field == CUSTOM_RESOURCE_FIELD_PLACEHOLDER || change.path.starts_with("webhook.");
     let fix = advice.fixes.iter().find(|fix| is_operators && fix.paths.contains(&change.path))?;
@@ -284,12 +286,12 @@ impl SeedResult {
 }
 
 impl PatchTrial {
-    /// Makes `advice` report this result for the patched manifests, if the two verdicts differ. The advice's own
-    /// verdict came from an edited scenario, whereas the user applies the manifests.
+    /// Replaces the verdict and results in `advice` with those from simulating the patched manifests, if the verdicts
+    /// differ. The advice was tested on an edited scenario, but the patched manifests are what the user will apply.
     pub fn correct(&self, advice: &mut Advice) {
         advice.out_of_time |= self.figures.seeds < advice.after.seeds;
-        // If the search for fixes ran out of time, it may have failed on a seed that was never simulated with the
-        // patch. Its verdict is then kept.
+        // After a timeout, the fixes may have failed on a seed that was never simulated with the patched manifests. In
+        // that case, keep the verdict in `advice`.
         let has_other_seeds = advice.out_of_time
             && (advice.verdict == Verdict::Refuted || advice.after.failing > 0 && self.verdict == Verdict::Holds);
         if advice.verdict != self.verdict && !has_other_seeds {
@@ -342,8 +344,8 @@ impl PatchTrial {
             catch_run_failure(seed, Vec::new, run).map(|it| it.outcome)
         };
         let mut failing = samples.iter().filter(|it| it.verdict != Verdict::Holds).collect_vec();
-        // Take the verdict from the first failing seed, preferring violations to undecided runs. Skip a seed that
-        // passes once its assumed node capacity or load balancer is made more favorable.
+        // Take the verdict from the first failing seed, preferring violations to undecided runs. Skip a seed that fails
+        // only because of the node capacity or load balancer that was guessed at import.
         failing.dyn_sort_by_key(|sample| (sample.verdict != Verdict::Refuted, sample.seed));
         let outcome = loop {
             let Some(sample) = failing.first() else { break reviewed(ENUMERATED_SEED)? };

@@ -44,7 +44,8 @@ impl TargetedFault {
         TargetedFault::all(kinds, spec).into_iter().filter(|fault| !is_instrument(fault)).collect_vec()
     }
 
-    /// The targets like `target` for this fault kind: all workers, the workload's pods, or all control-plane nodes.
+    /// The fault targets that are interchangeable with `target`: all workers, all control-plane nodes, or the
+    /// workload's pods.
     pub(in crate::prove) fn equivalent_targets(
         kind: &'static FaultEntry,
         target: FaultTarget,
@@ -64,7 +65,7 @@ impl TargetedFault {
         if alike.is_empty() { vec![target] } else { alike }
     }
 
-    /// The full fault specification with this trigger.
+    /// Builds the fault with its kind's default settings. `trigger` says when it fires.
     pub fn when(&self, trigger: Trigger) -> FaultSpec {
         FaultSpec {
             kind: self.kind,

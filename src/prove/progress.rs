@@ -1,8 +1,8 @@
-//! Progress labels of the stages of a search over seeds and faults, for [`Work::progress`](super::Work::progress).
+//! The progress messages for the stages of `rollproof prove`, as passed to [`Work::progress`](super::Work::progress).
 
 pub(super) const SINGLE_FAULT_PROGRESS_LABEL: &str = "injecting single faults";
 
-/// The progress label while a sample of the single faults is injected, before a large cluster's full search.
+/// The progress message while a large cluster is first tested with only a sample of the possible faults, one per run.
 pub(super) const FAULT_SAMPLE_PROGRESS_LABEL: &str = "injecting a sample of single faults";
 
 pub(super) const FAULT_PAIR_PROGRESS_LABEL: &str = "injecting fault pairs";
@@ -10,7 +10,7 @@ pub(super) const FAULT_PAIR_PROGRESS_LABEL: &str = "injecting fault pairs";
 /// The stage that measures vulnerable windows: the periods of the upgrade in which a fault causes a violation.
 pub(super) const RISK_WINDOWS_PROGRESS_LABEL: &str = "measuring vulnerable windows";
 
-/// The progress label while fixes for flaws (avoidable harm from faults) are tested.
+/// The progress message while suggested fixes for the problems that injected faults caused are simulated.
 pub(super) const FIX_TEST_PROGRESS_LABEL: &str = "testing fixes";
 
 const RANDOM_RUNS_PROGRESS_LABEL_PREFIX: &str = "random runs";
@@ -24,7 +24,8 @@ pub(super) fn sampling_stage_name(fault_count: u32) -> String {
     }
 }
 
-/// Whether this progress label is of a search stage that samples seeds. It may stop before its reported total.
+/// Whether the progress message `stage` belongs to a stage that simulates random seeds. Such a stage may finish before
+/// it reaches the total number of runs that it reported.
 pub fn is_sampling(stage: &str) -> bool {
     stage.starts_with(RANDOM_RUNS_PROGRESS_LABEL_PREFIX)
 }

@@ -1,8 +1,9 @@
-//! Estimates probabilities that are too small for plain sampling.
+//! Estimates probabilities that are too small for plain sampling, such as that of etcd losing quorum.
 //!
 //! If an upgrade sees at most one fault on average, each number of faults is sampled separately and weighted by its
-//! Poisson probability. Otherwise, importance splitting clones the runs that come close to the event. Only rate-based
-//! faults get new random times in a clone, which is valid because the times between failures are memoryless.
+//! Poisson probability. Otherwise, multilevel splitting is used: runs that come close to the event are cloned. Only
+//! faults that recur at random get new times in a clone, which is valid because the times between failures are
+//! memoryless.
 
 use std::sync::atomic::Ordering;
 
@@ -31,15 +32,15 @@ pub use self::{
     RareEvent as Distance, RareEventError as NoDistance, RareEventOptions as RareAsk, RareProbability as RareFound,
 };
 
-/// The limit on intermediate thresholds in multilevel splitting (rare-event sampling). More thresholds cost more runs
-/// than they save.
+/// The most intermediate steps towards a rare event (such as 2, 1 and 0 Ready pods) at which runs are cloned. More
+/// steps cost more runs than they save.
 const MAX_MULTILEVEL_SPLITTING_THRESHOLDS: u32 = 12;
 /// The highest expected number of faults per upgrade for which each number of faults is sampled separately.
 const MAX_MEAN_FAULTS_TO_STRATIFY_BY_COUNT: f64 = 1.0;
 /// The highest number of faults per upgrade that is sampled. Higher numbers have a probability below 1e-14.
 const MAX_SAMPLED_FAULT_COUNT: u32 = 16;
-/// Higher numbers of faults are not sampled once their total probability is below this fraction of the estimate's upper
-/// confidence limit. Their probability is added to that limit instead.
+/// Sampling stops at `k` faults once more than `k` faults are less likely than this fraction of the estimate's upper
+/// confidence limit. The probability of more faults is then added to that limit.
 const NEGLIGIBLE_PROBABILITY_SHARE: f64 = 0.01;
 /// The number of simulation runs between two progress reports.
 const RUNS_PER_BATCH: u64 = 512;
@@ -58,7 +59,7 @@ pub enum RareEvent {
 pub struct RareEventOptions {
     /// The rare event whose probability is estimated, such as a loss of etcd quorum.
     pub distance: RareEvent,
-    /// The number of runs at each level of multilevel splitting, in each repetition of the estimate.
+    /// The number of runs for each step towards the rare event (such as one more pod down), per repeated estimate.
     pub effort: u64,
     /// The number of independent repetitions of the estimate, at least 2.
     pub replicates: u64,
@@ -130,14 +131,16 @@ impl RareEvent {
     }
 }
 
-/// Run counts of a rare-event estimate, for one number of faults or one threshold of multilevel splitting.
+/// Run counts of a rare-event estimate, for one number of faults or one step towards the event, such as one pod left.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct LevelFigures {
     /// A label for this group of runs, such as `2 faults` or `ready pods: 1`.
     pub what: String,
-    /// The runs with this number of faults or at this splitting threshold, over all repetitions of the estimate.
+    /// The runs with this number of faults, or that attempted this step towards the rare event, over all repeated
+    /// estimates.
     pub runs: u64,
-    /// The number of runs that reached this splitting threshold or, for a number of faults, the rare event itself.
+    /// How many of the runs reached their goal: this step towards the rare event or, for a fault count, the event
+    /// itself.
     pub reached: u64,
 }
 
@@ -162,7 +165,7 @@ pub struct RareProbability {
     pub confidence: f64,
     /// How many times the rare event's probability was estimated independently.
     pub replicates: u64,
-    /// The runs behind the estimate, by number of faults or by threshold of multilevel splitting (see [`Estimator`]).
+    /// The runs behind the estimate, grouped by number of faults or by step towards the event (see [`Estimator`]).
     pub levels: Vec<LevelFigures>,
     /// The highest acceptable probability of the rare event, if one was given.
     #[serde(serialize_with = "probability::serialize_optional")]
@@ -289,9 +292,9 @@ impl<'a> RecurringFaultRates<'a> {
         let mut quiet = scenario.clone();
         quiet.faults.retain(|fault| !matches!(fault.trigger, Trigger::Every(_)));
         let length = Span::nanos(to_nanos(run_seed(&quiet, 1, false, runner.stop_flag())?.outcome.sim_seconds));
-        // Sample faults over a longer period than the fault-free run: other seeds take an estimated 10% longer, and a
-        // fault can delay the upgrade. Any period gives an unbiased result, because faults after it still arrive at
-        // random.
+        // Spread the faults over a longer period than the fault-free run, because a fault can delay the upgrade and
+        // other seeds take an estimated 10% longer. The period's length does not bias the result: after it, faults
+        // still arrive at random.
         let delay = scenario.faults.iter().filter_map(|fault| fault.lasting).max().unwrap_or_default();
         let period = (length * 11 / 10 + delay).min(scenario.spec.horizon);
         let arrivals = scenario.faults.iter().map(|fault| match fault.trigger {
@@ -354,8 +357,8 @@ fn estimate_by_fault_count(
             }
         }
         figures.levels.push(LevelFigures { what: format_count_with_noun(faults, "fault"), runs, reached });
-        // Leave the fault-free runs out of the estimate unless the rare event occurred in one of them. They are too few
-        // for a tight confidence interval, and would only widen the result. The printed report mentions this omission.
+        // Include the fault-free runs in the estimate only if the rare event occurred in one of them. Otherwise these
+        // few runs would only widen the confidence interval. The printed report says when they were left out.
         if faults > 0 || reached > 0 {
             // Give each number of faults half the error probability of the previous one. The sum then stays within the
             // requested level, so that all confidence intervals hold together.

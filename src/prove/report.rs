@@ -59,10 +59,9 @@ pub struct Proof {
     /// Suggested next steps, one per line, such as changes that were tested on the failing run. May be empty.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub next: Vec<String>,
-    /// Why the search is incomplete, one line each. Unsimulated input and assumed values can also leave a proof
-    /// undecided.
+    /// Why the search is incomplete, one line each. The verdict can also be undecided for the reasons in `caveats`.
     pub undecided: Vec<String>,
-    /// What the verdict does not cover: manifest contents that could not be simulated, and values that were assumed.
+    /// Limits of the verdict: manifest contents that could not be simulated, and omitted settings that were guessed.
     #[serde(flatten)]
     pub caveats: Caveats,
     /// Problems that the cluster had before the upgrade.
@@ -108,8 +107,8 @@ pub struct Proof {
 }
 
 impl Proof {
-    /// Why the verdict is undecided: `limit` (incomplete search), `gap` (unsimulated input) or `assumption` (assumed
-    /// value), each with a description. Empty for other verdicts.
+    /// Why the verdict is undecided: `limit` (incomplete search), `gap` (manifest contents that were not simulated) or
+    /// `assumption` (a guessed setting), each with a description. Empty for other verdicts.
     pub fn open_questions(&self) -> impl Iterator<Item = (&'static str, String)> {
         let limits = self.undecided.iter().map(|why| (LIMIT, why.clone()));
         limits.chain(self.caveats.caveats_preventing_a_pass().filter(|_| self.verdict == Verdict::Undecided))
@@ -137,14 +136,14 @@ pub struct Scope {
     pub enumerated_seed: u64,
     /// Whether the scenario's static checks, which need no simulation, were run.
     pub static_checks: bool,
-    /// Whether faults were injected at every candidate moment of the upgrade, including equivalent ones.
+    /// Whether every fault injection was simulated, rather than skipping those that are similar to another.
     pub every_placement: bool,
     /// Whether the search was asked to stop after the first batch of runs that shows the upgrade to be unsafe.
     pub fail_fast: bool,
 }
 
 impl Scope {
-    /// The scope that these options ask for. `without_target` is left empty, because it depends on the cluster.
+    /// Records which faults, invariants and seeds the options request. The caller must fill in `without_target`.
     pub(super) fn new(options: &ProveOptions, search: SearchOptions) -> Scope {
         Scope {
             faults: options.faults,
@@ -236,13 +235,13 @@ pub struct ProofStage {
     pub faults: u32,
     /// How the runs of this search stage were chosen.
     pub method: SearchMethod,
-    /// The number of moments of the upgrade at which a fault can be injected, if they were enumerated.
+    /// The number of points in the upgrade at which a fault can be injected. `None` if fault times were random.
     pub moments: Option<u64>,
     /// The number of combinations of fault kind and target.
     pub aimed: u64,
     /// The stride: faults were injected at one in this many of the possible injection times. 1 means at all of them.
     pub every: u64,
-    /// The number of possible fault injections, before equivalent ones or all but every n-th are skipped.
+    /// The number of possible fault injections, including those that were skipped to save time.
     pub placements_before: Option<u64>,
     /// The fault injections that were skipped as equivalent to others. `None` if every injection was run to the end.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -281,8 +280,8 @@ impl ProofStage {
         }
     }
 
-    /// Builds a stage from the runs with randomly timed faults that measured when the upgrade is vulnerable. They form
-    /// a stage only if they failed although no other single fault did.
+    /// Builds a search stage from runs that each had one randomly timed fault. Used only if some of these runs failed
+    /// although all other runs with one fault passed.
     pub(super) fn from_randomly_timed_fault_runs(tally: RunTotals, aimed: u64) -> ProofStage {
         ProofStage {
             rate: None,

@@ -100,9 +100,9 @@ pub(super) fn remove_accepted_drain_blockers(accepted: &AcceptedFindings, spec: 
     }
 }
 
-/// Removes the drain blockers of these workloads, such as PodDisruptionBudgets, as an administrator would during the
-/// upgrade. With the blockers, the simulation would end at the first blocked eviction and hide what happens on the
-/// remaining nodes.
+/// Removes whatever blocks the eviction of these workloads' pods, such as PodDisruptionBudgets, as an administrator
+/// would during the upgrade. Otherwise the simulation would end at the first blocked eviction and hide what happens on
+/// the remaining nodes.
 fn remove_eviction_blockers(spec: &mut Spec, layout: &mut ClusterLayout, apps: &BTreeSet<AppId>) {
     let allowed = spec.budgets.iter().map(|budget| spec.evictions_allowed(budget)).collect_vec();
     let mut covered = BTreeSet::new();
@@ -110,8 +110,8 @@ fn remove_eviction_blockers(spec: &mut Spec, layout: &mut ClusterLayout, apps: &
         if !budget.apps.iter().any(|app| apps.contains(app)) {
             continue;
         }
-        // Take the workload out of the PDB if the PDB normally allows evictions (it then blocked the drain only because
-        // a pod never became Ready), or if an earlier PDB already covers the workload.
+        // Remove the workload from this PDB in two cases. One: the PDB normally allows evictions, so it blocked the
+        // drain only because a pod never became Ready. Two: an earlier PDB already covers the workload.
         budget.apps.retain(|app| !apps.contains(app) || allowed == 0 && covered.insert(*app));
         budget.rule = PdbRule::MaxUnavailable(IntOrPercent::Int(allowed.max(1)));
     }
@@ -120,8 +120,8 @@ fn remove_eviction_blockers(spec: &mut Spec, layout: &mut ClusterLayout, apps: &
         (spec.apps[app].local_data, spec.apps[app].keeper) = (false, PodController::Controller);
         if let Some(index) = layout.operators.application_index.get(&app) {
             let application = &mut layout.operators.applications[*index];
-            // A storage pod on each node is simulated as a DaemonSet, which a drain would skip without its per-node
-            // PDB.
+            // Remove the operator's PDBs, except those of per-node storage pods. These are simulated as a DaemonSet, so
+            // without their PDBs a drain would ignore them.
             let node_storage_with_pdb =
                 application.node_storage.as_ref().filter(|_| application.pdb != OperatorPdbPolicy::None);
             application.pdb = node_storage_with_pdb

@@ -42,7 +42,8 @@ pub(crate) enum AssumedReplicationValueKind {
     DataCopies,
 }
 
-/// How one guessed replication setting is named in `[assumed]`, in the scenario's keys and in messages.
+/// The names of a replication setting, such as the failover time, whose value rollproof had to guess: its id in the
+/// `[assumed]` table, its scenario key, and its description in messages.
 pub(crate) struct AssumedReplicationValueNames {
     pub(crate) id: &'static str,
     pub(crate) keys: &'static [&'static str; 1],
@@ -90,7 +91,7 @@ impl AssumedValueKind {
         AssumedValueKind::Replication(AssumedReplicationValueKind::DataCopies),
     ];
 
-    /// The name of this kind of assumed value: its key in `[assumed]`, and its `id` in JSON.
+    /// The identifier of this kind of guessed value, such as `node-count`, in the `[assumed]` table and in JSON output.
     pub(crate) const fn id(self) -> &'static str {
         match self {
             AssumedValueKind::Strategy => "strategy",
@@ -174,9 +175,9 @@ fn named_child_tables_mut<'t>(
     entries.filter_map(|(key, value)| Some((key.name.clone(), value.as_table_mut()?)))
 }
 
-/// Removes the `[assumed]` entries for keys that the user has set since their values were guessed. A value that is not
-/// from the scenario `file`, such as a `--set` override, counts as set even if it equals the guess. Malformed entries
-/// are left for [`read_assumed_values_table`] to report.
+/// `[assumed]` lists the values that were guessed when manifests were imported. This removes those that the user has
+/// set since. A value that is not from the scenario `file`, such as a `--set` override, counts as set even if it equals
+/// the guess. Malformed entries are left for [`read_assumed_values_table`] to report.
 pub(super) fn drop_assumed_values_set_by_user(root: &mut Table, file: Option<SourceId>) {
     let Some(mut assumed) = root.child_table_mut(ASSUMED_TABLE_KEY).cloned() else { return };
     let is_override =

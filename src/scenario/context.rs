@@ -21,7 +21,7 @@ pub(super) struct ReadContext<'a> {
     pub(super) problems: &'a Diagnostics,
     /// The strategies, fault kinds and invariants that a user of this library has added to the built-in ones.
     pub(super) custom_catalog: &'a Extensions,
-    /// The resolved scenario, with all defaults filled in, which is written as the tables are read.
+    /// Collects a TOML copy of the scenario with all defaults filled in. Each table is appended as it is read.
     pub(super) resolved_toml: ResolvedTomlWriter,
     /// The cloud that hosts the cluster, if the upgrade strategy or `cluster.control_plane.managed` names one.
     pub(super) cloud: Option<ManagedKubernetesCloud>,
@@ -30,12 +30,14 @@ pub(super) struct ReadContext<'a> {
     pub(super) is_kops: bool,
     /// The default graceful node shutdown period, which depends on the tool that created the cluster.
     pub(super) shutdown_grace: Span,
-    /// Describes each preset that the scenario left unset and that was chosen to match the cluster's cloud provider.
+    /// Descriptions of the defaults, such as the load balancer type, that were chosen to match the cluster's cloud
+    /// provider because the scenario did not set them.
     pub(super) presets: BTreeSet<String>,
 }
 
 impl ReadContext<'_> {
-    /// Adds `preset` to `presets` if the scenario left it unset and the cluster has a known cloud provider.
+    /// Records in `presets` that a default, such as the load balancer type, was chosen to match the cloud provider.
+    /// Does nothing if the scenario names the preset itself, or if the provider is unknown.
     pub(crate) fn record_if_cloud_default_preset(&mut self, preset_kind: &str, preset: &SelectedPreset) {
         if self.cloud.is_some() && preset.is_default() {
             self.presets.insert(format!("`{}` {preset_kind}", preset.preset));
@@ -72,7 +74,7 @@ pub(super) fn closed_object_schema(properties: Json, required: &[&str]) -> Json 
     json!({ "type": "object", "properties": properties, "required": required, "additionalProperties": false })
 }
 
-/// The JSON Schema `properties` of an entry's settings.
+/// Returns the JSON Schema `properties` object for the settings that `entry` declares.
 pub(super) fn json_schema_properties(entry: &CatalogEntry) -> Map<String, Json> {
     match entry_schema(entry) {
         Json::Object(mut fields) => match fields.remove("properties") {

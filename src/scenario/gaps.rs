@@ -1,4 +1,5 @@
-//! `[[gap]]` and `accept`: parts of the real cluster that the scenario does not describe.
+//! Parts of the imported Kubernetes manifests that cannot be simulated (`[[gap]]` tables), and the `accept` list with
+//! which the user chooses to ignore them.
 
 use std::collections::BTreeSet;
 
@@ -65,13 +66,15 @@ fn read_unsimulated_input_table(ctx: &mut ReadContext<'_>, mut reader: Reader<'_
     Gap { id, message, fix, location: location.string().map(str::to_owned), accepted: false }
 }
 
-/// Returns the id in one element of the `accept` list. Reports an id that names neither a `[[gap]]` nor a finding.
+/// Returns the id in one element of `accept`, the list of problems that the user tolerates. Reports an id that names
+/// neither unsimulated input (a `[[gap]]` table) nor a finding such as `outage:shop/redis`.
 fn validate_accept_list_id<'a>(ctx: &ReadContext<'_>, item: &Item<'a>, known_ids: &BTreeSet<&str>) -> Option<&'a str> {
     let id = item.string()?;
     if known_ids.contains(id) || super::Severity::split_finding_id(id).is_some() {
         return Some(id);
     }
-    // An `operator:NAME` id may date from before that operator could be simulated, so an unknown one is only a warning.
+    // An older scenario may accept `operator:NAME` as unsupported input although rollproof now simulates that operator.
+    // Such an id no longer matches anything, so only warn about it.
     if id.starts_with("operator:") && nearest(id, known_ids.iter().copied()).is_none() {
         let message = format!("`{id}` is not a gap of this input, so accepting it has no effect");
         ctx.problems.report(Diagnostic::warning(code::UNKNOWN_CHOICE, message, item.place()).help("remove the id"));

@@ -13,8 +13,8 @@ use crate::config::{Diagnostics, InputLocation, Key, Override, Table, Value, Val
 use crate::strategy::entry::ManagedProvider;
 use crate::strategy::runbook::{KOPS_RELEASE_SETTING_KEY, KOPS_SPEC_SETTING_KEYS, RUNBOOK_STRATEGY};
 
-/// The `[strategy]` keys of kOps that are renamed to [`KOPS_SPEC_SETTING_KEYS`], in this order, when a runbook replaces
-/// a kOps strategy.
+/// The settings of a kOps strategy that are kept when a runbook (a script of upgrade commands) replaces it. Each is
+/// renamed to the key at the same index in [`KOPS_SPEC_SETTING_KEYS`].
 const KOPS_KEYS_CARRIED_OVER_TO_RUNBOOK: [&str; 2] = ["max_surge", "max_unavailable"];
 
 /// The strategy that is assumed for imported manifests that reveal neither a cloud provider nor an upgrade tool.
@@ -22,8 +22,8 @@ const DEFAULT_IMPORTED_STRATEGY_NAME: &str = "eks-managed";
 
 const MANAGED_CONTROL_PLANE_KEY_PATH: [&str; 3] = ["cluster", "control_plane", cloud::MANAGED_CONTROL_PLANE_KEY];
 
-/// The strategies that work on any cluster. All other strategies belong to a provider or install their own control
-/// plane.
+/// The upgrade strategies that work on any cluster. Each of the others is specific to a cloud provider, or to a tool
+/// that sets up its own control plane.
 const PROVIDER_INDEPENDENT_STRATEGIES: [&str; 11] = [
     "karpenter-drift",
     "karpenter-expiration",
@@ -38,8 +38,8 @@ const PROVIDER_INDEPENDENT_STRATEGIES: [&str; 11] = [
     "delete-drain",
 ];
 
-/// Sets `cluster.control_plane.managed` in the variants whose strategy works on any cluster, unless they set it.
-/// Returns a note for the user about each strategy for which it did so.
+/// Puts compared scenario variants on the same cloud provider, by setting `cluster.control_plane.managed` where it is
+/// unset and the strategy works on any cluster. Returns a note for the user about each strategy that this affects.
 pub(super) fn put_variants_on_same_cloud_provider(base: &Scenario, variants: &mut [&mut Table]) -> Vec<String> {
     let name = |root: &Table| cloud::strategy_name(root).unwrap_or_default().to_owned();
     let is_portable = |root: &Table| PROVIDER_INDEPENDENT_STRATEGIES.contains(&name(root).as_str());
@@ -52,7 +52,8 @@ pub(super) fn put_variants_on_same_cloud_provider(base: &Scenario, variants: &mu
     else {
         return Vec::new();
     };
-    // Keep the control plane self-hosted if the base scenario and at least one variant have a self-hosted one.
+    // If the base scenario is self-hosted and some variant's strategy needs a self-hosted control plane, do not move
+    // the provider-independent strategies to a managed one.
     let stays_self_hosted =
         base_provider.is_none() && variants.iter().any(|root| !is_portable(root) && provider(root).is_none());
     let mut notes = BTreeSet::new();
@@ -78,7 +79,7 @@ pub(super) fn put_variants_on_same_cloud_provider(base: &Scenario, variants: &mu
     notes.into_iter().collect_vec()
 }
 
-/// Sets `cluster.control_plane.managed` to the provider of a strategy with a managed control plane, unless it is set.
+/// Sets `cluster.control_plane.managed`, if it is unset, to the cloud provider that `strategy_name` belongs to.
 fn set_managed_provider_if_unset(root: &mut Table, strategy_name: &str) {
     let named = cloud::MANAGED_PROVIDERS_BY_NAME
         .iter()
@@ -89,8 +90,9 @@ fn set_managed_provider_if_unset(root: &mut Table, strategy_name: &str) {
     }
 }
 
-/// Call this before a runbook replaces `old_strategy`. Writes into the scenario what only that strategy said about the
-/// cluster: that kOps created it, or that a cloud provider manages its control plane.
+/// An upgrade strategy can imply that kOps created the cluster, or that a cloud provider manages its control plane.
+/// This writes those facts into the scenario, so that they are not lost when a runbook (a script of upgrade commands)
+/// replaces `old_strategy`. Call it before the replacement.
 pub(super) fn carry_over_kops_and_cloud_provider(root: &mut Table, old_strategy: &str, custom_catalog: &Extensions) {
     let is_guess = old_strategy == DEFAULT_IMPORTED_STRATEGY_NAME
         && assumed::is_strategy_listed_as_assumed(root)

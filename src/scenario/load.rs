@@ -71,14 +71,14 @@ pub struct Scenario {
     /// The runbook (a script of upgrade commands) parsed from `strategy.commands`, if there is one.
     pub(super) runbook: Option<Arc<Runbook>>,
     control_plane_hosting: ControlPlaneHosting,
-    /// The simulated controller that removes the nodes that a node group's zone rebalancing selects.
+    /// The simulated controller that drains and terminates nodes when a node group rebalances itself across zones.
     pub(crate) rebalancing: ZoneRebalancer,
     fault_percent_triggers: Vec<(usize, Ratio)>,
     /// The time limit for the upgrade without faults, from `objective.max_duration`.
     pub(crate) max_duration: Option<Span>,
     /// The node pools that set `price_per_hour`, each with that price.
     pub(crate) prices: Vec<(PoolId, f64)>,
-    /// Individual nodes, scheduling constraints and the initial state.
+    /// The cluster's individual nodes with their labels and taints, its scheduling constraints, and where pods start.
     pub(crate) layout: Arc<ClusterLayout>,
     /// The value of each workload's `app.NAME.role` key, such as `data-store`, or `None` if the key is unset.
     pub(super) roles: IdVec<AppId, Option<super::WorkloadRole>>,
@@ -92,7 +92,8 @@ pub struct Scenario {
     pub gaps: Vec<super::Gap>,
     /// The values that were guessed when Kubernetes manifests were imported, and that the user has not set since.
     pub(crate) assumed: Vec<assumed::AssumedValuesEntry>,
-    /// Whether to report `undecided` for an upgrade that passes only if a value guessed from the manifests is right.
+    /// If true, a passing upgrade is reported as `undecided` when the pass depends on a value that rollproof had to
+    /// guess because the imported manifests do not give it.
     pub(crate) strict: bool,
 }
 

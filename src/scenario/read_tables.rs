@@ -59,7 +59,8 @@ pub(super) struct ParsedScenarioTables {
     pub(super) resolved_toml: String,
 }
 
-/// The keys `strict`, `gap` and `assumed`. They do not affect the simulation, only whether it counts as a pass.
+/// The scenario keys that affect only whether a run counts as a pass, not the simulation: `gap` (input that cannot be
+/// simulated), `assumed` (guessed values) and `strict` (whether a pass may depend on a guess).
 pub(super) struct VerdictSettings {
     pub(super) strict: bool,
     pub(super) gaps: Vec<Gap>,

@@ -1,4 +1,5 @@
-//! `strategy.commands`: checks a runbook against its scenario, and makes a runbook the strategy of a scenario.
+//! Runbooks (shell scripts of upgrade commands, in `strategy.commands`): validates one against a scenario, and installs
+//! it as that scenario's upgrade strategy.
 
 use std::sync::Arc;
 

@@ -64,7 +64,7 @@ pub(super) struct ActorRunners {
     static_pods: Vec<[StaticPod; 4]>,
     /// Reusable buffer for the commands that a tool or controller issues in one step. Empty between calls.
     command_buffer: Orders,
-    /// Whether the strategy has failed if it leaves nodes below the target version.
+    /// Whether the upgrade counts as failed if the upgrade tool finishes with nodes still below the target version.
     must_reach_target_version: bool,
     /// The actor that rebalances node groups across zones. It joins `runners` only once rebalancing removes a node,
     /// which most runs never do.
@@ -205,7 +205,8 @@ impl ActorRunners {
     pub(super) fn on_response(&mut self, actor: ActorId, command_id: u32, result: ApiResult, world: &mut World) {
         let runner = &mut self.runners[actor.index()];
         runner.pending_commands = runner.pending_commands.saturating_sub(1);
-        // A response to a command from before the upgrade tool's restart has a lower id, and is dropped.
+        // Drop responses to commands that the upgrade tool issued before it restarted. Their ids are below
+        // `commands_before_restart`.
         if let Some(command_id) = command_id.checked_sub(runner.commands_before_restart) {
             self.run_actor(actor.index(), &[CommandResponse { order: command_id, result }], world);
         }
@@ -367,8 +368,8 @@ fn describe_webhook_rejection(refusing: &WebhookRejection, world: &World) -> Str
 /// A blocked upgrade's message lists failed instance launches for at most this many node groups.
 const MAX_NODE_GROUPS_IN_MESSAGE: usize = 2;
 
-/// Appends the root causes that the blocker message `blocker_message` does not mention yet: a Pending pod, an exceeded
-/// quota, failed instance launches (one per node group) and rejecting admission webhooks.
+/// Appends to `blocker_message`, which says why the upgrade is stuck, the root causes that it does not mention yet: a
+/// Pending pod, an exceeded quota, failed instance launches (one per node group) and rejecting admission webhooks.
 pub(super) fn append_blocker_root_causes(blocker_message: String, world: &World) -> String {
     let refused = world.cloud().refused();
     let first_of_its_group = |at: &usize| !refused[..*at].iter().any(|other| other.pool == refused[*at].pool);

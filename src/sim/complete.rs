@@ -17,8 +17,8 @@ pub struct FinishedRun {
     pub trace: Option<Trace>,
 }
 
-/// Runs a scenario with one seed, exactly as written. Unlike [`Scenario::run`], it ignores unsimulated input and does
-/// not test assumed values.
+/// Runs a scenario with one seed, exactly as written. Unlike [`Scenario::run`], it does not adjust the verdict for
+/// manifest contents that cannot be simulated, or for settings that were guessed at import.
 ///
 /// # Errors
 /// If the cluster cannot become healthy, a simulator self-check fails, or the run is cancelled.

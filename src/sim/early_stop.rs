@@ -109,8 +109,9 @@ impl Simulation {
         }
     }
 
-    /// Runs until the cluster matches the fault-free run `fault_free_health` again, or else to the end, and also
-    /// returns whether it stopped early. Returns `None` if the partial run is inconclusive.
+    /// Runs until the cluster is as healthy as in the fault-free run (`fault_free_health`), or else to the end. The
+    /// flag says whether it stopped early. Returns `None` if it stopped early but only a complete run can give the
+    /// verdict.
     pub(crate) fn run_until_recovered(
         mut self,
         scenario: &Scenario,

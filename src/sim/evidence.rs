@@ -18,8 +18,8 @@ use crate::strategy::WaitReason;
 use crate::world::cluster::World;
 use crate::world::ids::{AppId, GroupId, PodId};
 
-/// A client group all of whose requests fail for at least this long has an outage. An estimate: above the time that an
-/// endpoint update takes, during which a client with a single connection also fails completely.
+/// If all requests from a group of clients fail for at least this long, that counts as an outage. An estimate, chosen
+/// to exceed a normal endpoint update, during which a client with a single connection also fails completely.
 const MIN_OUTAGE_DURATION: Span = Span::secs(5);
 
 /// Collects the problems observed for each workload. Empty if the run tracks no per-workload request failures.

@@ -42,11 +42,13 @@ pub(super) struct FaultInjector {
     /// Cluster changes that are scheduled like faults but are not reported as faults. Their `FaultId`s count down from
     /// `u32::MAX`.
     scripted_changes: Vec<ScriptedClusterChange>,
-    /// Predetermined times for the first injections of randomly recurring faults, for rare-event estimates.
+    /// Preset times for the first injections of randomly recurring faults. They are used to estimate the probability of
+    /// failures that are too rare to find by plain random sampling.
     fixed_times: Option<Arc<PredeterminedFaultInjectionTimes>>,
 }
 
-/// A change other than a fault that a control run (a run without the upgrade) makes to the cluster.
+/// A scheduled cluster change that is not reported as a fault. A no-upgrade run, which serves as a baseline, uses such
+/// changes to replay the control-plane failovers of the run with the upgrade.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ScriptedClusterChange {
     ApplyDisturbance(Disturbance),
@@ -62,10 +64,11 @@ pub(crate) struct PredeterminedFaultInjectionTimes {
     pub(crate) times: Vec<(Time, usize)>,
 }
 
-/// The position in the random stream from which a randomly recurring fault's injection times are sampled.
+/// The state of the random number stream that determines when a randomly recurring fault is injected.
 #[derive(Clone, Copy, Debug)]
 struct FaultTimeRandomStream {
-    /// The random stream's name: fault kind, target, and an ordinal if several faults share kind and target.
+    /// The name that identifies this fault's random number stream. It is built from the fault's kind and target, plus a
+    /// number if several faults share both.
     name: Name,
     /// Number of intervals between injections that have been sampled so far.
     sample_count: u64,
@@ -347,7 +350,8 @@ fn fault_label(spec: &FaultSpec, world: &World) -> String {
     }
 }
 
-/// Faults with the same kind and target get an ordinal in their stream's name, so that they are independent.
+/// Creates the random number stream for a fault's injection times, named after its kind and target. If an earlier fault
+/// has the same kind and target, a number is added to the name, so that the two streams are independent.
 fn new_fault_random_stream(earlier_faults: &[FaultSpec], spec: &FaultSpec, world: &World) -> FaultTimeRandomStream {
     let alike = |other: &&FaultSpec| other.kind.entry.name == spec.kind.entry.name && other.target == spec.target;
     let name = Name::new(spec.kind.entry.name).with(Name::new(&spec.target.label(world.spec())));
@@ -358,7 +362,7 @@ fn new_fault_random_stream(earlier_faults: &[FaultSpec], spec: &FaultSpec, world
     FaultTimeRandomStream { name, sample_count: 0 }
 }
 
-/// Whether `unit` is the node position or node group that a fault trigger names.
+/// Whether `unit`, the node or node group being upgraded, is the one that a fault's trigger waits for (`wanted`).
 fn fault_trigger_matches_target(wanted: UpgradeUnitRef, unit: UpgradeUnit, world: &World) -> bool {
     match (wanted, unit) {
         (UpgradeUnitRef::Master(master), UpgradeUnit::Node(node)) => {

@@ -60,9 +60,9 @@ impl Simulation {
         }
     }
 
-    /// The upgrade phases that have started, from the one at `first_index` on. A phase that repeats on the same node or
-    /// node group is left out. In a runbook, each repeat is a different command, so it is kept with `unit` set to
-    /// `None`.
+    /// Returns the upgrade phases that have started, skipping the first `first_index`. If a phase repeats on the same
+    /// node or node group, only its first start is listed. The exception is a runbook, where each repeat is a different
+    /// command and is listed with `unit` set to `None`.
     fn upgrade_phases_started_since(&self, first_index: usize) -> Vec<StartedPhase> {
         let steps = &self.statistics.steps;
         let of =
@@ -78,7 +78,8 @@ impl Simulation {
         (first_index..steps.len()).filter_map(started).collect::<Vec<_>>()
     }
 
-    /// Converts a node or node group to the position by which fault triggers name it. `None` for a surge node.
+    /// Returns how a fault's trigger refers to this node or node group, such as by node pool and index. `None` for a
+    /// surge node, to which triggers cannot refer.
     fn upgrade_unit_ref_for_fault_trigger(&self, unit: UpgradeUnit) -> Option<UpgradeUnitRef> {
         let node = match unit {
             UpgradeUnit::Pool(pool) => return Some(UpgradeUnitRef::Pool(pool)),
@@ -128,7 +129,8 @@ impl Simulation {
         self.faults.reseed(seed, &mut self.world);
     }
 
-    /// Predetermines the early injection times of randomly recurring faults. Call it before the run starts.
+    /// Makes randomly recurring faults fire at the given times until `arrivals.until`, and at random times after that.
+    /// Call it before the run starts.
     pub(crate) fn set_fixed_injection_times(&mut self, arrivals: PredeterminedFaultInjectionTimes) {
         self.faults.set_fixed_injection_times(arrivals, &mut self.world);
     }
@@ -168,9 +170,10 @@ impl Simulation {
         self.world.effects().queue.pushed()
     }
 
-    /// Adds a fault that fires at `at` to a run that is paused just before `at`. The result equals a run that had the
-    /// fault from the start, so that many faults can share one run up to `at`. For that, pass the value that
-    /// [`Simulation::scheduled_event_count`] had when such a run would have queued the fault.
+    /// Adds a fault that fires at `at` to a run that is paused just before `at`, so that many faults can share the
+    /// simulation up to that time. The result is the same as if the fault had been scheduled earlier. To keep
+    /// simultaneous events in the same order, pass the value that [`Simulation::scheduled_event_count`] had at that
+    /// earlier point.
     pub(crate) fn add_fault_as_if_scheduled_earlier(&mut self, scheduled_event_count: u64, fault: FaultSpec, at: Time) {
         self.faults.add_fault_as_if_scheduled_earlier(scheduled_event_count, fault, at, &mut self.world);
     }

@@ -1,5 +1,5 @@
-//! The client-impact metrics of a run. `rollproof prove` compares them with those of control runs, which have the same
-//! faults but no upgrade.
+//! Measures how a run affected clients: outages and time at risk of dropping requests. `rollproof prove` compares these
+//! with runs that have the same faults but no upgrade.
 
 use std::collections::BTreeMap;
 

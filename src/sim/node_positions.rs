@@ -22,7 +22,8 @@ pub(super) fn nodes_by_position_in_node_group(world: &World, group: Option<PoolI
             None => {}
         }
     }
-    // There may be more surge nodes than vacated positions. Fill the positions with the nodes that run the most pods.
+    // Surge nodes take the places of the group's removed nodes. If there are more surge nodes than removed ones, prefer
+    // those that run the most pods.
     added.dyn_sort_by_key(|node| Reverse(world.store().pods_on(*node).len()));
     let is_vacated = |node: &&mut NodeId| !instances[**node].running && !world.is_powered(**node);
     for (occupant, node) in positions.iter_mut().flatten().filter(is_vacated).zip(added) {
@@ -31,7 +32,8 @@ pub(super) fn nodes_by_position_in_node_group(world: &World, group: Option<PoolI
     positions
 }
 
-/// The control-plane replica that now stands in for `master`: `master` itself, or its replacement.
+/// Returns `master` if its node still runs or has no replacement, and otherwise the control-plane replica that replaced
+/// it.
 pub(super) fn current_control_plane_replica(world: &World, master: MasterId) -> MasterId {
     let instances = world.cloud().instances();
     if instances[world.machine_of(master)].running {

@@ -35,8 +35,8 @@ impl UpgradeProgress {
             return false;
         };
         let Some(is_pending) = self.is_node_pending.get_mut(node.index()) else { return false };
-        // Launching a surge node does not count as progress. kOps reports that launch as a phase of the detached old
-        // node, which it drains much later.
+        // Launching a surge node does not count as progress. kOps detaches the old node from its instance group to
+        // trigger that launch, so the launch is recorded as a phase of the old node, which is drained much later.
         let instance = &world.cloud().instances()[node];
         let is_surging = matches!(trace_event, Fact::StepBegan { .. }) && instance.detached && instance.running;
         let advances = !is_surging && std::mem::take(is_pending);

@@ -1,4 +1,5 @@
-//! Attributes invariant violations to the commands of a runbook, and simulates a runbook without the time after it.
+//! Finds the runbook command that caused an invariant violation. Also simulates a runbook only until its last command
+//! returns, without waiting for the cluster to settle.
 
 use super::fork::PauseReason;
 pub use super::result::commands::{CommandResult, RunbookLine};

@@ -1,5 +1,5 @@
-//! Describes the state of each fault target without naming it. Targets in the same state are equivalent, so `rollproof
-//! prove` needs to inject a fault into only one of them.
+//! Describes each node, pod or workload that a fault could hit by its state, such as its upgrade status, instead of its
+//! name. Targets in the same state are equivalent, so `rollproof prove` needs to inject a fault into only one of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,8 +15,8 @@ use crate::world::store::{Component, NodeReady};
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{FaultTargetState as Situation, RunSnapshot as Scene, equivalence_classes as likeness};
 
-/// When fault targets are compared, counts of other Ready pods or nodes are capped at this value. Higher counts are
-/// treated alike, because a workload with two other Ready pods keeps serving.
+/// To decide whether two fault targets are equivalent, the other Ready pods or nodes around each are counted, up to
+/// this limit. Higher counts make no difference, because a workload with two other Ready pods keeps serving.
 pub(super) const MAX_COUNTED_OTHER_READY_PODS_OR_NODES: u32 = 2;
 
 /// The upgrade status of a node.
@@ -26,12 +26,13 @@ pub enum Progress {
     Ahead,
     /// An upgrade phase is in progress on the node.
     UnderWay,
-    /// The upgrade has worked on the node, and no phase is in progress on it now.
+    /// The upgrade has finished at least one phase on the node, such as the drain, and no phase is in progress on it
+    /// now.
     Behind,
 }
 
-/// The state of a fault target. Injecting a fault into targets with equal values is assumed to have the same effect.
-/// Pod and worker counts are capped at two.
+/// The state of a node, pod or workload that a fault could hit. A fault is assumed to have the same effect on all
+/// targets in an equal state. Counts of pods and worker nodes are capped at two.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FaultTargetState {
     /// The fault's target is a worker node.
@@ -44,12 +45,13 @@ pub enum FaultTargetState {
         progress: Progress,
         /// The fewest Ready pods that any workload on this node has on other nodes.
         elsewhere: u32,
-        /// The equivalence classes of the workloads on this node that have the fewest Ready pods on other nodes.
+        /// The workloads on this node that have the fewest Ready pods on other nodes. Each is given as an ID that
+        /// workloads with nearly the same configuration share.
         apps: Vec<u32>,
     },
     /// The fault's target is a pod of a workload.
     Pod {
-        /// The equivalence class of the pod's workload. Workloads in one class have nearly the same configuration.
+        /// Identifies the pod's workload by an ID that workloads with nearly the same configuration share.
         app: u32,
         /// Whether the pod that a fault would target is Ready.
         ready: bool,
@@ -60,7 +62,8 @@ pub enum FaultTargetState {
         /// For a pod with a zonal volume, the number of other Ready nodes in its pool and zone.
         neighbours: u32,
     },
-    /// The fault's target is a whole workload. Holds the workload's equivalence class and its number of Ready pods.
+    /// The fault's target is a whole workload. Holds an ID that workloads with nearly the same configuration share, and
+    /// the workload's number of Ready pods.
     App(u32, u32),
     /// The fault's target is a control-plane node.
     Master {
@@ -71,11 +74,11 @@ pub enum FaultTargetState {
         /// Number of serving etcd members, not counting the one on the targeted control-plane node.
         others: u32,
     },
-    /// The fault's target has no peers to be compared with, such as the etcd leader, or does not exist now.
+    /// No state is recorded: the fault's target is one of a kind, such as the etcd leader, or does not currently exist.
     Alone,
 }
 
-/// A snapshot of a run from which the state of each fault target can be read.
+/// A read-only view of a paused run, which gives the state of each node, pod or workload that a fault could hit.
 pub struct RunSnapshot<'r> {
     run: &'r Simulation,
     equivalence_class_ids: &'r IdVec<AppId, u32>,
@@ -113,7 +116,8 @@ impl Simulation {
         NodeUpgradeStatus(groups)
     }
 
-    /// Takes a snapshot of the fault targets. `likeness` maps each workload to an id that equivalent workloads share.
+    /// Returns a view of the current state of everything that a fault could hit. `likeness` maps each workload to an ID
+    /// that workloads with nearly the same configuration share.
     pub fn scene<'r>(&'r self, likeness: &'r IdVec<AppId, u32>) -> RunSnapshot<'r> {
         let (instances, progress) = (self.world.cloud().instances(), self.node_upgrade_status());
         let machines =
@@ -154,7 +158,7 @@ impl RunSnapshot<'_> {
         all.saturating_sub(touched).min(MAX_COUNTED_OTHER_READY_PODS_OR_NODES)
     }
 
-    /// The current state of a fault target.
+    /// Returns the current state of the node, pod or other object that a fault aimed at `target` would hit.
     pub fn of(&self, target: FaultTarget) -> FaultTargetState {
         match target {
             FaultTarget::Machine { pool, slot } => self.worker_node_fault_target_state(pool, slot),
@@ -188,8 +192,8 @@ impl RunSnapshot<'_> {
         pods.iter().map(|pod| self.run.world.store().pods().app(*pod)).collect::<Vec<_>>()
     }
 
-    /// Returns an ID that a replicated application's pods share if they have the same workload and role (leader or
-    /// not). The effect of losing such a pod depends on its role and its peers' data. `None` for other pods.
+    /// For a pod of a replicated application, returns an ID made from its workload and whether it is the leader. The
+    /// effect of losing such a pod depends on its role and on its peers' data. `None` for other pods.
     fn workload_and_leader_role_id(&self, pod: PodId) -> Option<u32> {
         let store = self.run.world.store();
         let is_leader = store.replicated_app_status(store.pods().app(pod))?.leader == Some(pod);

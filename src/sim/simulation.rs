@@ -38,7 +38,8 @@ const MIN_UPGRADE_STALL_TIMEOUT: Span = Span::mins(10);
 /// backs off from its group for up to 30 min. Node auto-repair drains for an hour.
 const MAX_AUTOSCALER_OR_AUTO_REPAIR_CYCLE: Span = Span::mins(60);
 
-/// The event number for trace events that no simulation event caused: those of the initial state and of the run's end.
+/// A placeholder simulation event ID, for trace records that no event caused: those of the initial state and the run's
+/// end.
 const NO_EVENT_ID: u64 = u32::MAX as u64;
 
 /// Options for tracing, monitoring and cancelling a run.
@@ -253,9 +254,8 @@ impl Simulation {
         }
     }
 
-    /// When to stop a run whose upgrade finished at `upgrade_end` and whose observation period lasts until
-    /// `observation_end`. The run is extended while an unavailable workload can still recover. The result does not
-    /// depend on client traffic.
+    /// Returns when to stop the run: at `observation_end`, or later if the upgrade has ended (`upgrade_end`) and an
+    /// unavailable workload may still recover. The result does not depend on client traffic.
     fn simulation_stop_time(&self, upgrade_end: Option<Time>, observation_end: Time) -> Time {
         let is_down = || availability::unavailable_workloads(&self.statistics, self.world.spec()).next().is_some();
         match upgrade_end {
@@ -458,7 +458,8 @@ fn pdb_healthy_pod_requirements(spec: &Spec) -> Arc<[PdbDemand]> {
 pub fn settles_within(spec: &Spec) -> Span {
     let most = |dist: &Dist| dist.max().unwrap_or_else(|| dist.quantile(Ratio::from_ppm(999_999)));
     let machine = |machine: &MachineSpec, group: &NodeGroupSpec| {
-        // Start with the longest back-off after which a node group retries a failed instance launch.
+        // The worst-case time to replace a node. The first term is the node group's longest back-off after a failed
+        // launch.
         group.retry.1
             + most(&machine.shutdown)
             + most(&machine.launch)

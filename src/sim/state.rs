@@ -11,8 +11,8 @@ pub(crate) enum RecoveryCheckGranularity {
     /// A run has recovered once each workload has as many Ready pods per node as in the fault-free run, on nodes with
     /// the same upgrade status.
     PodsPerNode,
-    /// A run has recovered once no workload has fewer Ready pods, or less redundancy, than in the fault-free run. Used
-    /// for large clusters, where a fault always leaves some pods on different nodes.
+    /// A run has recovered once each workload has at least as many Ready pods as in the fault-free run, both now and if
+    /// one more node were lost. Used for large clusters, where a fault always changes the placement of some pods.
     WorkloadRedundancy,
 }
 

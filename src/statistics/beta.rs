@@ -74,7 +74,7 @@ mod tests {
 
     #[test]
     fn beta_cdf_matches_known_closed_forms() {
-        // I_x(a, 1) = x^a and I_x(1, b) = 1 - (1 - x)^b.
+        // The CDF of Beta(a, 1) is x^a, and the CDF of Beta(1, b) is 1 - (1 - x)^b.
         for x in [1e-6, 0.3, 0.9] {
             assert!((beta_cdf(x, 7.0, 1.0) / libm::pow(x, 7.0) - 1.0).abs() < 1e-12);
             let expected = -libm::expm1(20_000.0 * libm::log1p(-x));

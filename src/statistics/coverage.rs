@@ -36,8 +36,8 @@ impl<T: Ord + Copy> PredictionInterval<T> {
         let inside =
             ascending.partition_point(|value| *value <= high) - ascending.partition_point(|value| *value < low);
         let slots = (ascending.len() + 1) as f64;
-        // A new value that ties with an endpoint may rank on either side of it, so its probability of being inside the
-        // interval has a lower and an upper bound.
+        // A new value that equals a bound of the interval may be ranked inside or outside it. The probability that it
+        // falls inside is therefore known only as a range.
         let min_probability = inside.saturating_sub(1) as f64 / slots;
         let max_probability = (inside + 1) as f64 / slots;
         Some(PredictionInterval { low, high, chance: (min_probability, max_probability) })
@@ -68,8 +68,8 @@ pub struct IntervalHit {
 pub enum Dependence {
     /// The measured values are independent, so the coverage test uses all of them.
     Independent,
-    /// The dependence is unknown, so the test uses one value from each repetition. It is chosen round-robin, regardless
-    /// of the data: the first value of the first repetition, the second of the second, and so on.
+    /// Values from one repetition of the experiment may be correlated, so the test uses only one from each. It is
+    /// chosen regardless of the data: the first value of the first repetition, the second of the second, and so on.
     OneOfEach,
 }
 
@@ -145,8 +145,8 @@ mod tests {
         let once = coverage(&same, Dependence::OneOfEach);
         assert!((once.low - 0.001).abs() < 1e-12, "three values, not thirty");
         let repetitions = vec![interval_coverage_trials(1, 1, 0.9), Vec::new(), interval_coverage_trials(1, 1, 0.9)];
-        // `OneOfEach` picks one hit (from the first repetition) and one miss (from the third). At 90% coverage, P(at
-        // most one hit of two) = 0.19.
+        // `OneOfEach` picks two values: one inside its 90% interval and one outside. The probability that at most one
+        // of two is inside is 1 - 0.9^2 = 0.19.
         assert!((coverage(&repetitions, Dependence::OneOfEach).low - 0.19).abs() < 1e-12);
         assert_eq!(coverage(&[], Dependence::OneOfEach), Tails::CERTAIN);
     }

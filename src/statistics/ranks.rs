@@ -25,17 +25,18 @@ pub fn location<T: Ord + Copy>(few: &[T], many: &[T]) -> Tails {
     permutation_test(few, many, |rank, _| rank)
 }
 
-/// Runs the Ansari-Bradley test for a difference in dispersion, based on each mid-rank's distance from the middle rank.
+/// Runs the Ansari-Bradley test of whether two samples differ in spread, using each rank's distance from the middle
+/// rank.
 ///
-/// The p-value `low` is small if `few` is closer to the pooled median than `many` (`many` is too wide), and `high` if
-/// it is further out (`many` is too narrow or shifted). A. R. Ansari and R. A. Bradley, Annals of Mathematical
-/// Statistics 31, 1960.
+/// The p-value `low` is small if the values in `few` are closer to the pooled median than those in `many`. `high` is
+/// small if they are further from it, because `many` is less spread out or shifted. A. R. Ansari and R. A. Bradley,
+/// Annals of Mathematical Statistics 31, 1960.
 pub fn dispersion<T: Ord + Copy>(few: &[T], many: &[T]) -> Tails {
     permutation_test(few, many, |rank, count| rank.abs_diff(count + 1))
 }
 
-/// Runs an exact permutation test whose statistic is the sum of `score(doubled mid-rank, pooled sample size)` over
-/// `smaller_sample`.
+/// Runs an exact two-sample permutation test. Its statistic is the sum of the scores of `smaller_sample`. `score`
+/// receives twice a value's rank (ties get their average rank) and the size of both samples together.
 fn permutation_test<T: Ord + Copy>(
     smaller_sample: &[T],
     larger_sample: &[T],
@@ -103,7 +104,7 @@ fn subset_sum_distribution(scores: &[usize], subset_size: usize, min_sum: usize,
     let mut power_sums_here = vec![Complex::default(); subset_size];
     let mut sums = vec![Complex::ONE; subset_size + 1];
     for frequency in 0..=length / 2 {
-        // The k-th power sum at a frequency equals the first power sum at k times that frequency.
+        // The Fourier transform already holds every power sum: the k-th one is its value at k times this frequency.
         let mut multiple = 0;
         for power in &mut power_sums_here {
             multiple = (multiple + frequency) & (length - 1);

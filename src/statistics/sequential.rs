@@ -13,8 +13,8 @@ pub use self::TrialCounts as Count;
 /// Both parameters of the Jeffreys prior, Beta(0.5, 0.5), over the failure rate.
 const JEFFREYS_PRIOR: f64 = 0.5;
 
-/// The prior weight of a zero failure rate in the sequential test that the rate is below a bound. Our choice: any
-/// weight keeps the test valid. If no run fails, 0.9 costs `ln(10 / 9) / bound` (about `0.11 / bound`) extra runs.
+/// The prior probability that the sequential test gives to a failure rate of exactly zero. Any value keeps the test
+/// valid; this one is our choice. If no run fails, 0.9 costs `ln(10 / 9) / bound` (about `0.11 / bound`) extra runs.
 const ZERO_FAILURE_RATE_WEIGHT: f64 = 0.9;
 
 /// The number of runs and of failures so far, counted in seed order.
@@ -123,7 +123,7 @@ impl RateTest {
             - libm::log(part(JEFFREYS_PRIOR, JEFFREYS_PRIOR));
         match on {
             Decision::Above => spread,
-            // A failed run rules out a failure rate of zero, so the martingale loses the weight that it put on zero.
+            // A failed run rules out a failure rate of zero, so only the prior weight of the non-zero rates remains.
             Decision::Below if count.failed > 0 => spread + libm::log(1.0 - ZERO_FAILURE_RATE_WEIGHT),
             Decision::Below => {
                 let zero = libm::log(ZERO_FAILURE_RATE_WEIGHT) - count.runs as f64 * libm::log1p(-self.bound);
@@ -189,7 +189,7 @@ mod tests {
 
     #[test]
     fn the_sprt_stops_where_walds_formulas_predict() {
-        // Each case ends with the number of passing runs after which Wald's test accepts the failure rate. For the
+        // The last number in each case is how many passing runs Wald's test needs to accept the failure rate. For the
         // first case, that is ln(19) / ln(0.9999 / 0.999).
         for (acceptable, unacceptable, risk, passing_runs) in
             [(1e-4, 1e-3, 0.05, 3_270), (1e-4, 1e-3, 0.01, 5_103), (1e-3, 1e-2, 0.01, 508), (1e-4, 3e-4, 0.05, 14_719)]

@@ -22,7 +22,7 @@ pub trait RareProcess {
     type State: Clone;
     /// The error returned when a run cannot be started or completed.
     type Error;
-    /// Returns the number of importance-splitting levels. Reaching the last level is the rare event.
+    /// Returns the number of levels: successive steps towards the rare event. The last level is the event itself.
     fn levels(&self) -> usize;
     /// Creates the initial state of a run from a random seed.
     ///
@@ -40,16 +40,17 @@ pub trait RareProcess {
 /// How many runs attempted and reached one level (an intermediate step towards a rare event).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LevelCounts {
-    /// Number of runs that attempted this importance-splitting level.
+    /// The number of runs that tried to reach this level (an intermediate step towards the rare event).
     pub runs: u64,
-    /// Number of runs that reached this importance-splitting level.
+    /// The number of runs that reached this level (an intermediate step towards the rare event).
     pub reached: u64,
 }
 
-/// The result of one independent repetition of importance splitting. It ends early at a level that no run reached.
+/// One independent estimate of a rare event's probability. It ends early at a step towards the event that no run
+/// reached.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Replicate {
-    /// How many runs attempted and reached each importance-splitting level, in order.
+    /// For each successive step towards the rare event, how many runs attempted it and how many reached it.
     pub levels: Vec<LevelCounts>,
 }
 
@@ -60,7 +61,7 @@ impl Replicate {
     }
 }
 
-/// Runs one independent repetition of importance splitting, with `effort` runs at each level.
+/// Makes one independent estimate of a rare event's probability, with `effort` runs for each step towards the event.
 ///
 /// # Errors
 /// Returns the first error from any run.
@@ -92,11 +93,11 @@ pub fn replicate<R: RareProcess>(course: &R, effort: u64, seed: u64) -> Result<R
 /// An estimate of a rare event's probability.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Estimate {
-    /// The rare event's estimated probability: the mean over the independent repetitions of importance splitting.
+    /// The rare event's estimated probability: the mean of several independent estimates.
     pub mean: f64,
     /// An approximate confidence interval for the probability, at the requested confidence level.
     pub interval: Interval,
-    /// How many runs attempted and reached each importance-splitting level, summed over all repetitions.
+    /// How many runs attempted and reached each step towards the rare event, summed over all independent estimates.
     pub levels: Vec<LevelCounts>,
 }
 
@@ -127,7 +128,7 @@ mod tests {
     use super::*;
 
     /// A random walk from 1 that steps up with `up_probability` and otherwise down, and ends at 0 or `upper_bound`.
-    /// Importance-splitting levels are `level_spacing` apart.
+    /// Reaching `upper_bound` is the rare event, and the intermediate levels are `level_spacing` apart.
     struct RandomWalk {
         up_probability: f64,
         upper_bound: u64,

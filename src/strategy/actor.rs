@@ -167,7 +167,8 @@ pub trait Actor: Debug + Send + Sync {
     }
 
     /// Returns the runbook's execution state if this actor executes a runbook, and `None` otherwise.
-    // This released signature is the only reason why `actor` imports `runbook`, which in turn imports `actor`.
+    // This public method is the only cause of the import cycle between the `actor` and `runbook` modules. It has been
+    // released, so it cannot be removed.
     #[doc(hidden)]
     fn as_runbook(&self) -> Option<&RunbookRun> {
         None

@@ -21,7 +21,7 @@ impl ActorSequence {
         ActorSequence { actor, command_id_offset: 0, next_command_id: 0 }
     }
 
-    /// Calls the current upgrade tool with the responses to its own commands.
+    /// Calls the upgrade tool that is currently running. Responses to the commands of earlier tools are not passed on.
     pub(super) fn run_current_actor(
         &mut self,
         cluster_view: &ReportedState<'_>,

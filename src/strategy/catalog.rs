@@ -13,7 +13,7 @@ use super::self_hosted::{
 };
 use crate::config::nearest;
 
-/// All built-in strategies, in the order in which the manual lists them.
+/// All built-in upgrade strategies, in the order in which the documentation lists them.
 pub static CATALOG: &[&StrategyEntry] = &[
     &kops::KOPS,
     &kops::KOPS_1_30,

@@ -77,10 +77,10 @@ pub struct StrategyEntry {
 /// How a strategy uses the scenario's target Kubernetes version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TargetVersionUse {
-    /// Upgrades the cluster to the target version, and has nothing to do if the cluster is already there.
+    /// The strategy upgrades the cluster to the target version. It does nothing if the cluster is already there.
     Needed,
-    /// Upgrades the cluster to the target version. If the cluster is already there, the strategy still has work to do,
-    /// such as restarting nodes.
+    /// The strategy upgrades the cluster to the target version. If the cluster is already there, the strategy still has
+    /// work to do, such as restarting nodes.
     Welcome,
     /// The strategy does not change the Kubernetes version.
     Ignored,

@@ -1,8 +1,8 @@
 //! Node pools with their own rolling update settings or their own upgrade tool.
 //!
-//! The cluster's strategy always upgrades the control plane. The last stage of an upgrade plan upgrades the workers, so
-//! a pool with its own tool uses the last stage of that tool's plan. kOps has no plan, so its pools can differ only in
-//! their settings.
+//! The cluster's strategy always upgrades the control plane. A pool with its own tool runs only the part of that tool's
+//! procedure that upgrades workers, which is the last stage of its plan. With kOps, pools can have their own settings
+//! but not their own tool.
 
 use super::machinery::PlanExecutor;
 use super::providers::{
@@ -31,7 +31,7 @@ enum CompatibleToolFamily {
     Eks,
     Gke,
     Aks,
-    /// Karpenter, which can upgrade a node pool next to any tool that is an upgrade plan.
+    /// Karpenter, which can manage a node pool in a cluster that any of these tools except kOps upgrades.
     Karpenter,
     /// An upgrade tool whose node pools can be mixed only with Karpenter node pools.
     Standalone,

@@ -74,7 +74,8 @@ pub fn kubectl_drain_settings(values: &SettingValues) -> Option<DrainSettings> {
     })
 }
 
-/// Returns the settings of a drain that an operator runs: `kubectl drain`, or a script if `drain_by = "requests"`.
+/// Returns the settings of a drain that a person runs from a shell: `kubectl drain` or, if the `drain_by` setting is
+/// "requests", a script that sends each eviction request itself.
 pub(crate) fn operator_drain_settings(values: &SettingValues) -> DrainSettings {
     let is_scripted = values.choice("drain_by") == "requests";
     let script_delay = |key| if is_scripted { values.dist(key) } else { Dist::Fixed(Span::ZERO) };

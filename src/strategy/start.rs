@@ -10,7 +10,7 @@ pub use self::waits_for_start as waits_for;
 /// Upper limit of the `start` setting, the delay before the upgrade begins. Idle time costs nothing to simulate.
 const MAX_UPGRADE_START_DELAY: Span = Span::mins(365 * 24 * 60);
 
-/// The `start` setting, to include in a strategy's list of settings.
+/// The `start` setting that strategies share: the delay from the start of the simulation until the upgrade begins.
 pub const START: Setting = Setting {
     key: "start",
     about: "Time from the start of the simulation until the upgrade starts.",
@@ -21,7 +21,7 @@ pub const START: Setting = Setting {
              steady state",
 };
 
-/// Returns true, and registers a wake-up for the upgrade's start time, if that time has not been reached yet.
+/// Whether the upgrade's start time is still in the future. If so, also sets a timer that wakes the tool then.
 pub fn waits_for_start(start: Span, turn: &mut ActorTurn<'_, '_>) -> bool {
     let start = Time::ZERO + start;
     let waits = turn.now() < start;

@@ -75,8 +75,8 @@ impl<'a, 'r> ActorTurn<'a, 'r> {
     pub fn answers_any(&self, from: u32, to: u32) -> bool {
         self.command_results.iter().any(|answer| (from..=to).contains(&answer.order))
     }
-    /// Returns the command's ID if the only response just received is an eviction blocked by a PodDisruptionBudget
-    /// (429).
+    /// If exactly one API response has just arrived and it is a 429 (an eviction blocked by a PodDisruptionBudget),
+    /// returns the ID of its request.
     pub(super) fn id_if_only_response_is_pdb_denial(&self) -> Option<u32> {
         if let [CommandResponse { order, result: Err(ApiError::TooManyRequests) }] = self.command_results {
             Some(*order)
@@ -84,15 +84,16 @@ impl<'a, 'r> ActorTurn<'a, 'r> {
             None
         }
     }
-    /// Calls `says`, and returns the timers, polls and reasons for waiting that it registers instead of keeping them.
-    /// Use it to cache those of one task, such as a node drain. Anything registered earlier is unchanged.
+    /// Calls the closure `says` and returns the timers, polls and reasons for waiting that it registers, so that the
+    /// caller can cache them for one task, such as a node drain. They are not added to `self`, whose own stay
+    /// unchanged.
     pub fn apart(&mut self, says: impl FnOnce(&mut Self)) -> SubtaskWakeups {
         let (wait, blocked) = (std::mem::take(&mut self.wait), std::mem::take(&mut self.orders.blocked));
         says(self);
         let wait = std::mem::replace(&mut self.wait, wait);
         SubtaskWakeups::new(wait, std::mem::replace(&mut self.orders.blocked, blocked))
     }
-    /// Runs `action` as if the upgrade's target Kubernetes versions were `goal`.
+    /// Runs `action` with a view of the cluster in which the Kubernetes versions to upgrade to are `goal`.
     pub(super) fn with_upgrade_goal<R>(
         &mut self,
         goal: TargetVersions,
@@ -110,8 +111,8 @@ impl<'a, 'r> ActorTurn<'a, 'r> {
         self.wait = turn.wait;
         result
     }
-    /// Registers the cached timer, polls and reasons for waiting of one task, such as a node drain. The cache must be
-    /// current: nothing that would wake the task may have happened since it was built.
+    /// Makes the upgrade tool wake up for one of its tasks, such as a node drain, using that task's cached timer and
+    /// polls, and reports why the task waits. None of the cached conditions may have fired since they were cached.
     #[inline]
     pub fn part(&mut self, part: &SubtaskWakeups) {
         self.until(part.alarm().unwrap_or(Time::NEVER));

@@ -27,8 +27,8 @@ pub struct Wakeups {
     /// The upgrade tool's or controller's polling loops, each with the cluster state that it watches. The tool is
     /// called only at the first poll after that state changes, because other polls would see nothing new.
     pub polls: Vec<(Poll, WatchedState)>,
-    /// The cached timers and polls of the upgrade tool's concurrent tasks, such as node drains. None of them has fired
-    /// since the tool was last called.
+    /// The cached timers and polls of the upgrade tool's concurrent tasks, such as node drains. Any of them can wake
+    /// the tool; none has fired since the tool was last called.
     pub parts: Vec<SubtaskWakeups>,
 }
 
@@ -49,12 +49,13 @@ impl Wakeups {
     pub fn polls_anything(&self) -> bool {
         !self.polls.is_empty() || !self.parts.is_empty()
     }
-    /// Whether any polling loop watches every kind of change (`WatchedState::Anything`).
+    /// Whether any of the upgrade tool's polling loops is woken by every kind of cluster change
+    /// (`WatchedState::Anything`).
     pub fn looks_at_anything(&self) -> bool {
         self.polls.iter().any(|(_, sight)| *sight == WatchedState::Anything)
             || self.parts.iter().any(SubtaskWakeups::looks_at_anything)
     }
-    /// Returns when the cluster `changes` wake this task: the first poll at or after `from` that sees one of them.
+    /// Returns when the upgrade tool notices the cluster `changes`: its first poll at or after `from` that watches one.
     pub fn tick(&self, changes: &VisibleChanges, from: Time) -> Option<Time> {
         let own = self.polls.iter().filter(|(_, sight)| changes.concern(*sight)).map(|(poll, _)| poll.from(from));
         let parts = self
@@ -125,7 +126,7 @@ impl Poll {
     pub fn from(self, at: Time) -> Time {
         if at == Time::NEVER { Time::NEVER } else { at.next_tick(self.phase, self.period) }
     }
-    /// Counts the polls after the first one, up to and including `now`.
+    /// Returns how many whole polling intervals have passed between the first poll and `now`.
     pub fn passed(self, now: Time) -> u64 {
         now.since(self.phase).as_nanos() / self.period.as_nanos().max(1)
     }
@@ -150,8 +151,8 @@ pub(super) struct WakeupSet {
     wait_reasons: Vec<WaitReason>,
 }
 
-/// Size of the Bloom-style filter of awaited pod deletions, in 64-bit words. One node's pods set about a tenth of its
-/// bits.
+/// Size, in 64-bit words, of the Bloom filter of the pods whose deletion a drain is waiting for. The pods of one node
+/// set about a tenth of its bits.
 const POD_BLOOM_FILTER_U64_WORDS: usize = 8;
 
 /// Returns a pod's word index and bit mask in the Bloom-style filter of pods whose deletion a drain awaits.

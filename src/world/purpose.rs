@@ -1,4 +1,5 @@
-//! The purposes of random samples. Each sample is keyed by (seed, purpose, name, ordinal).
+//! The kinds of random decision, such as a boot time. Each random value depends on the seed, this kind, the name of the
+//! entity and a sequence number.
 
 macro_rules! purposes {
     ($($(#[$doc:meta])* $name:ident),+ $(,)?) => {

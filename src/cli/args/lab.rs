@@ -6,7 +6,7 @@ use clap::Subcommand;
 
 use super::examples;
 
-/// `rollproof lab`.
+/// Command-line arguments of `rollproof lab`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct LabArgs {
     /// `None` lists the labs.
@@ -72,7 +72,7 @@ pub(crate) enum LabAction {
     },
 }
 
-/// `rollproof lab start`.
+/// Command-line arguments of `rollproof lab start`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct LabStartArgs {
     /// Lab number as listed by `rollproof lab`, range such as 1-7, or path of a lab folder or of a folder of them

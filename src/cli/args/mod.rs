@@ -136,7 +136,7 @@ pub(crate) enum Command {
     },
 }
 
-/// `rollproof init`.
+/// Command-line arguments of `rollproof init`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct InitArgs {
     /// Scenario file to create (must not exist), or `-` for stdout
@@ -148,7 +148,7 @@ pub(crate) struct InitArgs {
     pub(crate) from: Option<String>,
 }
 
-/// `rollproof import`.
+/// Command-line arguments of `rollproof import`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct ImportArgs {
     /// Files or directories to import (read recursively), or `-` for stdin
@@ -192,7 +192,7 @@ pub(crate) struct ImportArgs {
     pub(crate) exclude: Vec<GlobPattern>,
 }
 
-/// `rollproof list`.
+/// Command-line arguments of `rollproof list`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct ListArgs {
     /// Category to list [default: all categories]
@@ -200,7 +200,7 @@ pub(crate) struct ListArgs {
     pub(crate) kind: Option<ListCategory>,
 }
 
-/// `rollproof show`.
+/// Command-line arguments of `rollproof show`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct ShowArgs {
     /// A name from `rollproof list`, or a Kubernetes term such as pdb, hpa or preStop

@@ -97,7 +97,7 @@ pub(crate) struct ScenarioArgs {
     pub(crate) strict: bool,
 }
 
-/// `rollproof run`.
+/// Command-line arguments of `rollproof run`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct RunArgs {
     #[command(flatten)]
@@ -127,7 +127,7 @@ pub(crate) struct RunArgs {
     pub(crate) no_out: bool,
 }
 
-/// `rollproof shell`.
+/// Command-line arguments of `rollproof shell`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct ShellArgs {
     #[command(flatten)]
@@ -138,7 +138,7 @@ pub(crate) struct ShellArgs {
     pub(crate) seed: u64,
 }
 
-/// `rollproof prove`.
+/// Command-line arguments of `rollproof prove`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct ProveArgs {
     #[command(flatten)]
@@ -232,7 +232,7 @@ pub(crate) struct ProveArgs {
     pub(crate) out: PathBuf,
 }
 
-/// `rollproof advise`.
+/// Command-line arguments of `rollproof advise`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct AdviseArgs {
     #[command(flatten)]
@@ -271,7 +271,7 @@ pub(crate) struct AdviseArgs {
     pub(crate) patch: Option<PathBuf>,
 }
 
-/// `rollproof compare`.
+/// Command-line arguments of `rollproof compare`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct CompareArgs {
     #[command(flatten)]
@@ -337,7 +337,7 @@ pub(crate) struct CompareArgs {
     pub(crate) out: PathBuf,
 }
 
-/// `rollproof rare`.
+/// Command-line arguments of `rollproof rare`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct RareArgs {
     #[command(flatten)]
@@ -372,7 +372,7 @@ pub(crate) struct RareArgs {
     pub(crate) jobs: Option<u32>,
 }
 
-/// `rollproof verify`.
+/// Command-line arguments of `rollproof verify`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct VerifyArgs {
     /// The certificate.json written by `rollproof prove`
@@ -387,7 +387,7 @@ pub(crate) struct VerifyArgs {
     pub(crate) jobs: Option<u32>,
 }
 
-/// `rollproof merge`.
+/// Command-line arguments of `rollproof merge`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct MergeArgs {
     /// Output directories of `prove --shard` or `compare --shard`
@@ -403,14 +403,14 @@ pub(crate) struct MergeArgs {
     pub(crate) jobs: Option<u32>,
 }
 
-/// `rollproof explain`.
+/// Command-line arguments of `rollproof explain`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct ExplainArgs {
     /// Result directory written by `run` or `prove`, or the result.json in it
     pub(crate) result: PathBuf,
 }
 
-/// `rollproof fidelity`.
+/// Command-line arguments of `rollproof fidelity`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct FidelityArgs {
     /// Real-cluster measurements to compare the simulation with, as JSON Lines [default: the built-in ones]
@@ -435,7 +435,7 @@ pub(crate) struct FidelityArgs {
     pub(crate) jobs: Option<u32>,
 }
 
-/// `rollproof check`.
+/// Command-line arguments of `rollproof check`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct CheckArgs {
     #[command(flatten)]

@@ -76,8 +76,8 @@ struct AdviceJsonOutput<'a> {
     patch: Option<&'a WrittenPatch<'a>>,
 }
 
-/// Writes the suggested fixes to files and prints them. The verdict is for the manifest patch if one is written, or
-/// else for the scenario with all suggested changes.
+/// Writes the suggested fixes to files and prints them. The exit code reflects the verdict on the patched manifests if
+/// `--patch` is given, or else on the scenario with all suggested changes.
 fn write_fixes_and_print_advice(
     args: &Args,
     options: &AdviseArgs,

@@ -99,8 +99,8 @@ fn categories_as_text(listed: &[CategoryListing], with_headings: bool, columns: 
     let mut page = String::new();
     for category in listed {
         if with_headings {
-            // Head the `laws` category "invariants" in text output. JSON output keeps the name `laws` for
-            // compatibility.
+            // In text output, use the heading "invariants" for the `laws` category. JSON output keeps the name `laws`
+            // for compatibility.
             let heading = if category.kind == ListCategory::Laws { "invariants" } else { category.name };
             page.push_str(&format!("{}\n", heading.to_uppercase()));
         }

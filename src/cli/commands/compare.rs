@@ -160,10 +160,10 @@ fn load_variants(flags: &CompareArgs, terminal: &Terminal) -> Result<ScenarioAnd
     (request.strategies, request.vary, request.load) = (flags.strategies.clone(), flags.vary.clone(), flags.input.load);
     // Ignore `--strategy` if `--strategies` is given.
     let strategy = flags.input.strategy.clone().filter(|_| flags.strategies.is_empty());
-    // Leave `--load` out of the base scenario, because it scales the request rates of each compared scenario.
+    // Leave `--load` out of the base scenario, because it is applied later to each scenario derived from the base.
     let mut base_args = ScenarioArgs { load: None, strategy, ..flags.input.clone() };
-    // Compare the `--runbook` files with each other. The exception is a single runbook with `--vary` and no
-    // `--strategies`, which is used for all the compared scenarios.
+    // Treat each `--runbook` file as one of the alternatives to compare. Exception: with `--vary`, no `--strategies`
+    // and a single runbook, every compared scenario uses that runbook.
     if !flags.strategies.is_empty() || base_args.runbook.len() > 1 || flags.vary.is_empty() {
         request.runbooks = base_args
             .runbook

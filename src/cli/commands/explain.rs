@@ -44,7 +44,8 @@ pub(crate) fn run_explain_command(
         return Err(invalid(&format!("the replay has digest {replayed}, but the saved result has {digest}: {help}")));
     }
     let mut reasons = finished.outcome.reasons.clone();
-    // Drop the verdict reasons that only report unsimulated input or assumed values, as no chain of events caused them.
+    // Drop the verdict's reasons that only say that some input is not simulated or that a missing setting was guessed.
+    // No chain of events caused them, so there is nothing to explain.
     reasons.retain(|reason| !reason.is_caveat());
     // Drop the "simulation limit reached" reason if there is any other reason. Saved counterexamples have a short time
     // limit, so they usually reach it.

@@ -17,7 +17,7 @@ use crate::cli::output::result;
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::{OutputDir, read_text};
 
-/// Simulates the measured experiments, writes the result directory and prints the comparison.
+/// Simulates experiments that were also run on real clusters, then saves and prints how well the results match.
 pub(crate) fn run_fidelity_command(
     args: &Args,
     options: &FidelityArgs,
@@ -46,7 +46,8 @@ pub(crate) fn run_fidelity_command(
     let on_progress = |done, total| progress.set_progress(done, total);
     let stop = Some(terminal.interrupt().flag());
     let fidelity_options = FidelityOptions { seeds: options.seeds, jobs, progress: &on_progress, stop };
-    // Check the simulator against its built-in published cases too, unless `--measured` or `--only` is given.
+    // Also compare the simulator with the built-in public reports of real cluster behaviour, unless `--measured` or
+    // `--only` is given.
     let includes_published_cases = options.measured.is_empty() && options.only.is_none();
     let fidelity_report = fidelity::compare(&cases, includes_published_cases, fidelity_options)
         .map_err(simulation_error_to_cli_failure)?;

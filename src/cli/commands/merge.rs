@@ -1,6 +1,6 @@
-//! `rollproof merge`: combines the shards of a proof or comparison into the result that one process would produce.
+//! `rollproof merge`: combines the results of `prove --shard` or `compare --shard` into what one process would produce.
 //!
-//! The original command resumes from the shards' journals and runs whatever they lack. A missing shard is an error.
+//! It repeats the original command, simulating only the runs that no shard saved. A missing shard is an error.
 
 use std::path::Path;
 

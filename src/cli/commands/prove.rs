@@ -55,8 +55,8 @@ pub(crate) fn run_prove_command(
     };
     terminal.print_warnings(&scenario);
     baseline::check_baseline_usable(options, &scenario, &prove_options)?;
-    // Search all faults instead of trying a sample first if `--full-search`, `--baseline` or `--shard` results are
-    // used. A baseline must list every failure, and shards split a full search.
+    // Skip the quick first pass over a sample of the faults with `--full-search`, with `--baseline` (which must record
+    // every failure) or when merging `--shard` results (which are parts of a full search).
     let is_full_search = options.full_search || options.baseline.is_some() || merged_shards.is_some();
     let screening =
         if is_full_search { SampleFaultsBeforeFullSearch::Disabled } else { SampleFaultsBeforeFullSearch::Allowed };
@@ -140,7 +140,8 @@ pub(crate) fn parse_fault_kinds(names: &[String]) -> Result<Vec<&'static FaultEn
     ask::kinds(names).map_err(|error| unknown_name_failure(&error, error.nearest, "rollproof list faults"))
 }
 
-/// Resolves the names of `--invariants`. `None` if none is given, which selects those in the scenario's pass criteria.
+/// Resolves the names passed to `--invariants`. Returns `None` if there are none, in which case the scenario decides
+/// which invariants are checked.
 pub(crate) fn parse_invariant_names(names: &[String]) -> Result<Option<Vec<&'static str>>, Failure> {
     let laws =
         ask::laws(names).map_err(|error| unknown_name_failure(&error, error.nearest, "rollproof list invariants"))?;

@@ -63,8 +63,8 @@ impl ClaimedLabIdentity {
         let current = builtin::find_lab_by_name(&self.lab).filter(|_| self.folder.is_none())?;
         let number = current.number?;
         match lab::find(number).filter(|_| self.is_first_edition) {
-            // Use the lab's definition from rollproof 0.2 only if the scenario that students start from has changed
-            // since.
+            // The student started this lab with rollproof 0.2 or earlier, and its starting scenario has changed since.
+            // Use the old definition, which matches the student's files.
             Some(old_lab) if current.starting_files.get(SCENARIO_FILE).is_none_or(|start| start != old_lab.start) => {
                 Some(old_lab.to_numbered_definition(number))
             }

@@ -5,15 +5,15 @@ use std::time::Duration;
 
 /// The remaining time is estimated only from a period of at least this length.
 const MIN_TIME_FOR_ETA: Duration = Duration::from_secs(3);
-/// The remaining time is estimated only from a period in which at least this many items were completed.
+/// The remaining time is estimated only from at least this many completed units of work, such as simulation runs.
 const MIN_ITEMS_FOR_ETA: u64 = 16;
 
-/// Estimates the remaining time of a task from samples of its elapsed time and completed items.
+/// Estimates a task's remaining time from how many units of work, such as simulation runs, it has completed over time.
 ///
-/// Only the later half of the elapsed time counts, because early items may be slower, or loaded from saved results.
+/// Only the later half of the elapsed time counts, because early work may be slower, or loaded from saved results.
 #[derive(Debug, Default)]
 pub(crate) struct EtaEstimator {
-    /// Samples of elapsed time and completed items. The oldest is from about half of the elapsed time.
+    /// Samples of (elapsed time, units of work completed), covering about the later half of the elapsed time.
     samples: VecDeque<(Duration, u64)>,
     latest_sample: (Duration, u64),
 }
@@ -31,7 +31,7 @@ impl EtaEstimator {
         }
     }
 
-    /// The estimated time until `total` items are complete. `None` if there is too little data or nothing remains.
+    /// Estimates the time until `total` units of work are done. `None` if there is too little data or no work remains.
     pub(crate) fn time_left(&self, total: u64) -> Option<Duration> {
         let (since, before) = self.samples.front()?;
         let (time, items_done) =
@@ -47,8 +47,8 @@ impl EtaEstimator {
 mod tests {
     use super::*;
 
-    /// Feeds `(elapsed seconds, completed items)` samples to an `EtaEstimator`, and returns its estimate of the seconds
-    /// left.
+    /// Feeds `(elapsed seconds, units of work completed)` samples to an `EtaEstimator`, and returns its estimate of the
+    /// seconds left.
     fn estimated_seconds_left(samples: impl IntoIterator<Item = (u64, u64)>, total: u64) -> Option<u64> {
         let mut estimator = EtaEstimator::default();
         samples.into_iter().for_each(|(second, done)| estimator.record(Duration::from_secs(second), done));

@@ -40,7 +40,7 @@ pub(crate) fn with_progress_bar<R>(
     search(&mut ExecOptions { jobs, progress: &progress, stop, over: &|| false, journal })
 }
 
-/// A progress bar for a known number of items. Any thread can update it.
+/// A progress bar for a known number of tasks, such as simulation runs. Any thread can update it.
 pub(crate) struct CountProgress {
     bar: ProgressBar,
 }
@@ -89,8 +89,8 @@ impl StageProgress {
         StageProgress { bar: ProgressBar::hidden(), is_visible, stage_state: Mutex::default() }
     }
 
-    /// Reports that `done` out of `total` items of stage `stage_name` are complete. `total` is 0 if the total is
-    /// unknown.
+    /// Updates the progress bar: `done` of `total` tasks, such as simulation runs, are complete in the step named
+    /// `stage_name`. `total` is 0 if it is unknown.
     pub(crate) fn set_stage_progress(&self, stage_name: &str, done: u64, total: u64) {
         let (mut stage, elapsed) = (self.lock_state(), self.bar.elapsed());
         let counters_template = match (done, total) {
@@ -137,7 +137,7 @@ impl StageProgress {
 }
 
 impl ProgressStageState {
-    /// The text after the elapsed time: the estimated time left in the stage, then any early result on its own line.
+    /// The end of the progress bar's text: the estimated time left, then any notice, such as that a run has failed.
     fn eta_and_notice_text(&self, total: u64) -> String {
         let left = self.eta_estimator.time_left(total).map(|left| format!(", ~{:#} left", HumanDuration(left)));
         let known = self.early_result.as_ref().map(|known| format!("\n  {known}"));

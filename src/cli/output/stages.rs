@@ -1,4 +1,4 @@
-//! Progress reporting for a proof: the total of each stage, and an early notice that the scenario is refuted.
+//! The progress bar of `rollproof prove`: the number of runs it counts up to, and a notice as soon as a run fails.
 
 use crate::base::Collect;
 use rollproof::prove::tally::{RefutingRun, RunTotals};
@@ -33,7 +33,8 @@ impl ProofProgressBarTotals {
         ProofProgressBarTotals { passing_runs_needed: high }
     }
 
-    /// Returns a progress update. While random seeds are sampled, its total is the run count needed for a verdict.
+    /// Returns the `(stage name, done, total)` that the progress bar shows. While `rollproof prove` runs random seeds,
+    /// `total` becomes the number of runs that must pass for a verdict.
     pub(crate) fn adjust_progress_to_runs_needed<'w>(
         &self,
         stage_name: &'w str,
@@ -49,8 +50,8 @@ impl ProofProgressBarTotals {
     }
 }
 
-/// Wraps the store of the runs that `rollproof prove` has completed. Shows a message below the progress bar as soon as
-/// a stored run refutes the scenario.
+/// Wraps the file in which `rollproof prove` saves completed runs. Shows a message below the progress bar as soon as a
+/// failing run is saved.
 pub(crate) struct JournalThatAnnouncesCounterexample<'a> {
     pub(crate) journal: &'a mut dyn Journal,
     pub(crate) progress_bar: &'a StageProgress,

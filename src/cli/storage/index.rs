@@ -11,10 +11,11 @@ use super::files::OutputDir;
 use crate::cli::exit::Failure;
 
 const RESULTS_INDEX_FILE: &str = "index.md";
-/// The report in each result directory, whose first line goes into the index.
+/// The text report in each result directory. Its first line is copied into `index.md`, the list of all results.
 const REPORT_FILE: &str = "report.txt";
 
-/// First line of the results index. An `index.md` that starts differently is the user's and is left unchanged.
+/// First line of the generated `index.md`, which lists all saved results. A file that starts differently was written by
+/// the user and is left unchanged.
 const RESULTS_INDEX_HEADING: &str = "# Results of rollproof\n";
 
 /// Regenerates the index from the results in `output_dir`. Leaves an `index.md` that rollproof did not write unchanged.
@@ -46,7 +47,7 @@ fn subdirectories(parent: &Path) -> Vec<PathBuf> {
     directories
 }
 
-/// Whether a directory is named like a result: 12 hex digits followed by a dash.
+/// Whether a directory's name is that of a result directory: 12 hex digits of the scenario hash, a dash and a suffix.
 fn is_result_dir(folder: &Path) -> bool {
     let name = folder.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
     name.split_once('-').is_some_and(|(hash, _)| hash.len() == 12 && hash.chars().all(|c| c.is_ascii_hexdigit()))

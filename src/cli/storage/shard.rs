@@ -35,7 +35,7 @@ pub(crate) struct ShardMetadata {
     /// The scenario of `rollproof prove`, or the base scenario of `rollproof compare` followed by its variants.
     #[serde(default)]
     pub(crate) plans: Vec<StoredScenario>,
-    /// The settings and values that gave the variants of `rollproof compare`. Absent for `prove` and in older releases.
+    /// The settings that `rollproof compare` varied, with their values. Absent for `prove` and in older releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) grid: Option<Grid>,
 }
@@ -82,7 +82,7 @@ pub(crate) struct CompletedShard {
     pub(crate) request_key: String,
 }
 
-/// A `prove` or `compare` command, which can resume from its journal or from the results of `--shard` processes.
+/// A `prove` or `compare` command, which can reuse the runs saved by an interrupted attempt or by `--shard` processes.
 pub(crate) struct ResumableSearch<'a> {
     /// The subcommand's name, which starts the name of the result directory.
     pub(crate) command: &'static str,
@@ -91,12 +91,13 @@ pub(crate) struct ResumableSearch<'a> {
     pub(crate) scenario: &'a Scenario,
     pub(crate) out: &'a Path,
     pub(crate) shard: Option<Shard>,
-    /// The note that is printed, with the number of restored entries, if the journal is not empty.
+    /// The message that is printed when the command resumes from saved runs. The number of saved results is appended.
     pub(crate) resume_note: &'static str,
 }
 
 impl ResumableSearch<'_> {
-    /// Creates the result directory and opens its journal. An unwritable directory is fatal only with `--shard`.
+    /// Creates the result directory and opens the file of completed runs in it. An unwritable directory is an error
+    /// only with `--shard`.
     pub(crate) fn open<T: DeserializeOwned + Serialize>(
         &self,
         merged_shards: Option<MergedShards<T>>,
@@ -176,7 +177,7 @@ pub(crate) struct MergedShards<T> {
     /// The line of JSON that identifies the `prove` or `compare` command that was split with `--shard`.
     pub(crate) request_key: String,
     scenarios: Vec<Scenario>,
-    /// The settings and values that gave the variants of `rollproof compare`, if the `--shard` results record them.
+    /// The settings that `rollproof compare` varied, with their values. `None` if the shards did not record them.
     pub(crate) grid: Option<Grid>,
     results: BTreeMap<String, T>,
 }
@@ -203,8 +204,9 @@ impl<T> MergedShards<T> {
         Ok((first.clone(), others))
     }
 
-    /// Returns the saved runs of the merged `--shard` processes if they ran the command that `request_key` identifies.
-    /// Returns no runs if an older rollproof release ran that command, so that they are simulated again.
+    /// Returns the simulation results that the `--shard` processes saved. Fails if they ran a different command from
+    /// the one in `request_key`. If an older rollproof release ran the same command, returns an empty map, so that the
+    /// runs are repeated.
     fn into_results(self, request_key: &str, terminal: &Terminal) -> Result<BTreeMap<String, T>, Failure> {
         if self.request_key == request_key {
             return Ok(self.results);

@@ -1,4 +1,4 @@
-//! Translates the parameters that real-cluster experiments share into overrides for the cluster, workload and clients.
+//! Converts the parameters common to all real-cluster experiments, such as the replica count, into scenario overrides.
 
 use super::EXPERIMENT_ACTION_TIME;
 use crate::base::{Span, Time, Version};
@@ -47,8 +47,8 @@ fn measurement_names_k8s_version(params: &ParamReader<'_>) -> bool {
     params.has("version")
 }
 
-/// Returns an override that makes each drain command as slow as it was on the measured Kubernetes 1.36.2 cluster. It
-/// was calibrated from the time until the first pod deletion.
+/// Returns a scenario override that makes each drain command take 40 to 80 ms, as on the real Kubernetes 1.36.2
+/// cluster. It was calibrated from the time until the first pod deletion. `None` if the measurement names no version.
 pub(super) fn slower_drain_commands_override(params: &ParamReader<'_>) -> Option<String> {
     measurement_names_k8s_version(params).then(|| "strategy.command_time={uniform=[\"40ms\",\"80ms\"]}".to_owned())
 }

@@ -43,7 +43,8 @@ fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement)
     let signal = params.choice("sig", &["term", "kill"]);
     let (exit_wait, staged) = (params.duration("waitexit", Span::ZERO), params.flag("staged", false));
     let step = if measurement.result.contains_key("exits") { Span::ZERO } else { down + pause };
-    // With `staged`, the measurement script waits twice per node: for the other processes to exit, and then for etcd.
+    // If `staged` is set, each restart on the real cluster waited twice: for the other processes to exit, and then for
+    // etcd.
     let total_restart_time =
         (down.max(exit_wait * (1 + u64::from(staged))) + pause) * u64::from(cluster::CONTROL_PLANE_NODE_COUNT);
     let (from, until) = (

@@ -68,7 +68,8 @@ fn scenario_for_measurement(params: &ParamReader<'_>, line: &Measurement) -> Exp
     ExperimentScenario { name: "coredns", text, overrides, ..ExperimentScenario::default() }
 }
 
-/// The unanswered DNS queries of one group of clients: the `fresh` or `reused` field of a measured result.
+/// The unanswered DNS queries of one group of clients on the real cluster, as read from the `fresh` or `reused` field
+/// of a measurement file.
 #[derive(Deserialize)]
 struct LostDnsQueries {
     lost: u64,

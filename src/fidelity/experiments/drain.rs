@@ -37,7 +37,7 @@ impl DrainStats {
 
 pub(super) struct SimulatedDrain {
     pub(super) node_name: String,
-    /// When the drain started, in seconds after the experiment's action.
+    /// When the drain started, in seconds after the experiment's first cordon or restart.
     pub(super) start_secs: f64,
     pub(super) stats: DrainStats,
 }

@@ -51,8 +51,8 @@ pub struct Experiment {
     /// The metrics that were used to calibrate the model, each with the model parameter that it set. They are not
     /// tested.
     pub fitted: &'static [(&'static str, &'static str)],
-    /// More metrics that were used to calibrate the model, each with the model parameter that it set. They are left
-    /// untested only in measurements that name a Kubernetes version.
+    /// Further metrics that were used for calibration on Kubernetes 1.36, each with the model parameter that it set.
+    /// They are still tested against measurements from the older cluster, which name no Kubernetes version.
     pub fitted_on_1_36: &'static [(&'static str, &'static str)],
 }
 

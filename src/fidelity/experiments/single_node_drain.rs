@@ -46,7 +46,8 @@ fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement)
         },
     };
     overrides.push(format!("strategy.nodes=\"{nodes}\""));
-    // A simulated run ends `limits.tail` after the drain, so make that long enough for the client to finish sending.
+    // The simulation continues for `limits.tail` after the drain ends. Make that long enough for the client to finish
+    // sending.
     overrides.push(cluster::duration_override("limits.tail", client_stop));
     overrides.push(cluster::run_time_limit_override(client_stop + cluster::MAX_POD_TERMINATION_TIME));
     let text = include_str!("../../../scenarios/measured/drainone.toml");

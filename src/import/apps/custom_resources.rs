@@ -14,8 +14,8 @@ const OPERATOR_POD_COUNT_FIELDS: [&str; 6] =
     ["instances", "members", "nodeCount", "replicaCount", "replicas", "replicasPerShard"];
 /// Custom resource fields that operators use for a pod template or a list of pod groups.
 const OPERATOR_POD_TEMPLATE_FIELDS: [&str; 4] = ["nodeSets", "podSpec", "podTemplate", "podTemplateSpec"];
-/// How many levels below a custom resource's `spec` are searched for pod declarations; an estimate. This reaches
-/// `template.spec.containers`, but not the patterns of policy engines, which also mention containers.
+/// How many levels below a custom resource's `spec` are searched for fields that declare pods; an estimate. This
+/// reaches `template.spec.containers`, but not the deeper `containers` fields in admission policy rules.
 const MAX_POD_FIELD_SEARCH_DEPTH: usize = 3;
 /// API groups in which `replicas` counts nodes instead of pods.
 const NODE_MACHINE_API_GROUPS: [&str; 3] = ["cluster.x-k8s.io/", "machine.openshift.io/", "machine.sapcloud.io/"];

@@ -97,8 +97,8 @@ impl<'a> App<'a> {
         if self.object.namespace != namespace {
             return SelectedPodCount::None;
         }
-        // Skip this shortcut for a workload that is known only from its pods: its `labels` are those of the first pod
-        // only.
+        // All pods match if the pod template's labels do. A workload that was derived from Pod objects has no template
+        // (`labels` are its first pod's), so each of its pods is tested below.
         if self.object.kind != Kind::Pod && selector.fits(&self.labels) {
             return SelectedPodCount::All;
         }

@@ -44,8 +44,8 @@ impl PdbLimit {
         Ok(PdbLimit { key, value, origin: Origin::Taken(at.location()) })
     }
 
-    /// Converts a limit that covers only `selected_pod_count` pods of a workload into one that allows as many evictions
-    /// from the whole workload.
+    /// Converts a PDB's `minAvailable` count over `selected_pod_count` of a workload's pods into the `maxUnavailable`
+    /// that allows as many evictions. Other limits are returned unchanged.
     fn equivalent_for_whole_workload(self, selected_pod_count: usize) -> PdbLimit {
         match self.value.parse::<usize>() {
             Ok(least) if self.key == MIN_AVAILABLE_KEY => PdbLimit {
@@ -87,9 +87,9 @@ fn workloads_selected_by_pdb(
         .collect_vec()
 }
 
-/// Reports as not simulated a PodDisruptionBudget that misses a workload only because one of the two has no
-/// `metadata.namespace`. `kubectl apply --namespace`, Helm and kustomize would put the two objects in the same
-/// namespace.
+/// Reports as not simulated a PodDisruptionBudget whose selector matches a workload, if only one of the two sets
+/// `metadata.namespace` and their namespaces therefore differ. `kubectl apply --namespace`, Helm and kustomize would
+/// put both in the same namespace.
 fn pdb_missing_namespace_report(pdb: &Object<'_>, apps: &[App<'_>]) -> Option<Gap> {
     let selector = pdb.yaml.get("spec.selector").map(Selector::from_label_selector)?;
     let has_namespace = |object: &Object<'_>| object.yaml.get("metadata.namespace").is_some();
@@ -115,8 +115,8 @@ fn pdb_limit_to_simulate(
     let rule = PdbLimit::from_pdb(pdb)
         .map_err(|problem| gap("minAvailable", problem, "set exactly one of minAvailable and maxUnavailable"))?;
     match selected_workloads {
-        // The PDB selects only some pods of one workload, so convert its limit to one for the whole workload. That is
-        // not done for a PDB with an owner, because an operator may relabel the pods.
+        // The PDB selects only some pods of one workload, so convert its limit to one that covers all the workload's
+        // pods. Skip a PDB that has an owner reference, because its operator may change which pods it selects.
         [(index, SelectedPodCount::Some(count))]
             if pdb.owner_kind_and_name().is_none() && !apps[*index].table.has_key("pdb") =>
         {

@@ -1,7 +1,7 @@
-//! Infers a workload's `role` from the evidence in its manifest.
+//! Infers a workload's `role`, such as stateless or data store, from its manifest.
 //!
-//! `rollproof advise` adds replicas only where the role allows it. A second replica of a database splits its data,
-//! whereas a server that is mistaken for a database only gets less advice, so weak evidence counts against `stateless`.
+//! `rollproof advise` suggests more replicas only if the role makes that safe. A second replica of a database would
+//! split its data, so even weak evidence is enough to classify a workload as not stateless.
 
 use super::network::client_exemptions;
 use super::network::services::{PortPurpose, Service};
@@ -53,9 +53,9 @@ const STATELESS_HELPER_NAME_KEYWORDS: &str = "exporter proxy sqlproxy cloudsql p
 /// Applications that keep their state in the process or in an embedded database unless they are set up for clustering.
 const SINGLE_INSTANCE_APP_NAMES: &str = "jenkins grafana gitea forgejo vaultwarden nexus sonarqube n8n jupyterhub \
     alertmanager pushgateway zipkin jaeger mailhog";
-/// Words in the names of programs that act on their own, so that a second replica would repeat each action.
+/// Words in workload names that suggest a controller or scheduler, whose work a second replica would duplicate.
 const CONTROLLER_NAME_KEYWORDS: &str = "controller operator scheduler autoscaler cron beat celerybeat singleton";
-/// Words in the names of controllers whose replicas serve requests independently.
+/// Words in the names of controllers that can safely run several replicas, such as ingress controllers and webhooks.
 const REQUEST_SERVING_CONTROLLER_KEYWORDS: &str = "ingress gateway admission webhook";
 /// Volume sources that only one node can mount for writing.
 const BLOCK_DEVICE_VOLUME_SOURCES: [&str; 6] =
@@ -142,7 +142,7 @@ fn role_from_known_stateful_software(app: &App<'_>) -> Option<InferredWorkloadRo
         .or_else(by_name)
 }
 
-/// The name of a container's image, or of its repository for an image such as `mssql/server`.
+/// The software's name in a container image: `redis` for `docker.io/redis:7`, but `mssql` for `mssql/server`.
 fn software_name_from_image(container: YamlRef<'_>) -> &str {
     match image_name(container) {
         "server" => container.text_at("image").and_then(|image| image.rsplit('/').nth(1)).unwrap_or_default(),
@@ -165,8 +165,8 @@ fn role_from_software_name(name: &str, name_source: &str) -> Option<InferredWork
     Some(InferredWorkloadRole::new(products.role, format!("{name_source} `{name}` indicates {}", products.description)))
 }
 
-/// Infers a workload's role if the container has a port or an environment variable typical of one of the stateful
-/// `products`.
+/// Infers a workload's role, such as data store, if the container has a port or an environment variable that `products`
+/// lists as typical of such software.
 fn role_from_port_or_env(container: YamlRef<'_>, products: &StatefulSoftwareMarkers) -> Option<InferredWorkloadRole> {
     let is_metrics = |port: &YamlRef<'_>| port.text_at("name").is_some_and(|name| name.contains("metrics"));
     let ports = container.items_at("ports").filter(|port| !is_metrics(port));

@@ -55,13 +55,14 @@ pub(crate) fn apply_autoscalers(
 
 fn is_scale_target(scaler: &Object<'_>, app: &App<'_>) -> bool {
     let target = |field| scaler.yaml.get("spec.scaleTargetRef")?.text_at(field);
-    // A workload that is known only from its pods matches any kind, because only the kind of their direct owner is
-    // known.
+    // Skip the kind check for a workload that was derived from Pod objects: pods name only their direct owner, such as
+    // a ReplicaSet, and not the kind that is scaled.
     let is_same_kind = app.object.kind == Kind::Pod || target("kind").unwrap_or("Deployment") == app.object.kind_name;
     app.object.namespace == scaler.namespace && target("name") == Some(app.object.name) && is_same_kind
 }
 
-/// Applies an autoscaler to its workload. The error says why later scaling is not simulated.
+/// Applies an HPA or KEDA ScaledObject to its workload's replica count. The error explains why autoscaling during the
+/// upgrade is not simulated.
 fn apply_autoscaler(app: &mut App<'_>, scaler: &Object<'_>, metrics_server_name: Option<&str>) -> Result<(), String> {
     let (name, is_keda) = (scaler.name, scaler.kind == Kind::ScaledObject);
     let count = |path: &str| scaler.yaml.get(path).and_then(YamlRef::as_u32);
@@ -81,8 +82,8 @@ fn apply_autoscaler(app: &mut App<'_>, scaler: &Object<'_>, metrics_server_name:
     if let Some(count) = paused_at.filter(|_| !is_live) {
         app.replicas = Sourced::from_input(count, scaler.yaml.location());
     }
-    // The autoscaler is inactive if it is paused or the workload has zero replicas. Only a ScaledObject in a manifest
-    // is assumed to scale up from zero, which an HPA never does.
+    // The autoscaler is inactive if it is paused or the workload has zero replicas. The exception is a KEDA
+    // ScaledObject whose workload is not deployed yet: it is assumed to scale up from zero, which an HPA never does.
     if paused_at.is_some() || app.replicas.value == 0 && (is_live || !is_keda) {
         return Err(format!("`{name}` is not scaling; the replica count stays at {}", app.replicas.value));
     }

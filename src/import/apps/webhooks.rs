@@ -12,7 +12,8 @@ use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::output::tables::{ScenarioTable, UnsupportedField, toml_seconds, toml_string};
 use crate::import::syntax::tree::YamlRef;
 
-/// The API group and resource of everything that is written during an upgrade.
+/// The (API group, resource) pairs that are written through the API server during an upgrade, and that admission
+/// webhooks can therefore intercept.
 const RESOURCES_WRITTEN_BY_UPGRADE: [(&str, &str); 11] = [
     ("", "pods"),
     ("", "pods/eviction"),

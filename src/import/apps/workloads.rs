@@ -48,8 +48,8 @@ fn kind_to_simulate(object: &Object<'_>, objects: &[Object<'_>]) -> Option<Workl
         Kind::ReplicaSet if object.owner_kind_and_name().is_none() => Some(WorkloadKind::Deployment),
         Kind::StatefulSet => Some(WorkloadKind::StatefulSet),
         Kind::DaemonSet => Some(WorkloadKind::DaemonSet),
-        // Simulate a Job only if it is running, or if it is a manifest with a PodDisruptionBudget. Other Jobs are
-        // assumed to finish before the upgrade.
+        // Simulate a Job only if it has active pods, or if it is not deployed yet and a PodDisruptionBudget selects it.
+        // Other Jobs are assumed to finish before the upgrade.
         Kind::Job if object.yaml.u64_at("status.active").is_some_and(|active| active > 0) => Some(WorkloadKind::Job),
         Kind::Job if object.yaml.get("metadata.uid").is_none() && has_pdb(object, objects) => Some(WorkloadKind::Job),
         _ => None,

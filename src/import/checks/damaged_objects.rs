@@ -177,13 +177,13 @@ fn first_missing_required_field(object: &Object<'_>, files: &InputFiles) -> Opti
     if needs_containers && pod_spec_containers(object).next().is_none() {
         return Some("containers");
     }
-    // The remaining fields are optional for the simulation. Check them only if the object ends its file, where a
-    // missing field suggests truncation.
+    // The fields checked below are not needed for the simulation. Require them only if the object is the last in its
+    // file, where a missing field suggests that the file was truncated.
     let last_value = last_leaf_value(yaml);
     let end = files.end_of_block_yaml_file(yaml).filter(|end| end.line <= last_value.node.line)?;
     if object.kind == Kind::Pdb {
-        // A PodDisruptionBudget is valid without a selector or a limit, so report a missing field only if the file's
-        // last line is incomplete.
+        // A PodDisruptionBudget is valid without a selector, `minAvailable` or `maxUnavailable`, so treat a missing
+        // field as truncation only if the file's last line is incomplete.
         return if end.has_final_newline && !last_value.node.is_null() { None } else { missing_pdb_field(yaml) };
     }
     if object.kind == Kind::Service {

@@ -25,7 +25,7 @@ pub(crate) fn merge_duplicate_objects(objects: &mut Vec<Object<'_>>, files: &Inp
             kept.extend(copies);
             continue;
         }
-        // An unbuilt kustomization may rename its objects, so definitions conflict only within one overlay.
+        // `kustomize build` may rename objects, so compare only the definitions that are in the same overlay directory.
         let mut by_overlay: BTreeMap<Option<&Path>, &Object<'_>> = BTreeMap::new();
         for copy in copies {
             let first = *by_overlay.entry(kustomize_overlay_directory(copy, files)).or_insert(copy);

@@ -5,7 +5,8 @@ use crate::import::message::{Message, code};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 
-/// API groups of custom resources that the import reads, each with the kinds to name in a warning.
+/// API groups of the custom resources that the import reads, each with a description of its kinds for the warning that
+/// an export lacks them.
 const IMPORTED_CUSTOM_API_GROUPS: [(&str, &str); 3] = [
     ("gateway.networking.k8s.io", "Gateway API routes"),
     ("networking.istio.io", "Istio VirtualServices"),

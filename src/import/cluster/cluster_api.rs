@@ -64,8 +64,8 @@ fn cluster_api_strategy() -> UpgradeTool {
     UpgradeTool::assumed("cluster-api", "the input contains Cluster API objects")
 }
 
-/// Lowers the cluster's version to the one at `version_field`. The upgrade starts from the lowest version of any
-/// component.
+/// Sets the cluster's Kubernetes version to the one in `version_field`, if that is the lowest seen so far. The upgrade
+/// starts from the lowest version of any component.
 fn record_lowest_k8s_version(cluster: &mut Cluster, version_field: Option<YamlRef<'_>>) {
     let Some(version_field) = version_field else { return };
     let Some((found, _)) = version_field.text().and_then(parse_version_with_optional_patch) else {

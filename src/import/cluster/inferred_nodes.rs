@@ -31,7 +31,8 @@ struct InferredNode<'a> {
     pods: u32,
     /// Whether the node runs a pod that does not tolerate the control-plane taint.
     runs_pod_without_toleration: bool,
-    /// Whether the node runs a DaemonSet pod. If so, the input probably names every node.
+    /// Whether the node runs a DaemonSet pod. If any node does, the input's pods probably reveal all of the cluster's
+    /// nodes.
     runs_daemon_set_pod: bool,
 }
 

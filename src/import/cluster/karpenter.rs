@@ -72,8 +72,8 @@ pub(crate) fn apply_node_pool_settings(pools: &mut [NodePool], objects: &[Object
         }
         let reason = "NodePool limits are ignored; a real upgrade waits if it needs more capacity than they allow";
         match limits.map(|at| UnsupportedField::new("spec.limits", reason, at.location())) {
-            // If the input has the NodePool's Nodes, report that its `limits` could stall the upgrade. Otherwise the
-            // node count is a guess, so only list `limits` as not simulated.
+            // With real Nodes in the input, report the NodePool's `limits` as a risk that could stall the upgrade.
+            // Without them the node count is a guess, so only note that `limits` is ignored.
             Some(setting) if !first.nodes.is_empty() => {
                 let fix = "raise the limits, or check that they leave room for replacement nodes";
                 first.report_unsimulated_setting(setting, fix);
@@ -83,8 +83,8 @@ pub(crate) fn apply_node_pool_settings(pools: &mut [NodePool], objects: &[Object
     }
 }
 
-/// Whether a NodePool's limits could block a replacement node. CPU and memory limits cannot block one if they allow
-/// twice the current nodes.
+/// Whether a Karpenter NodePool's `limits` could prevent the launch of a replacement node. False if it limits only CPU
+/// and memory, to at least twice the capacity of its current nodes.
 fn limits_may_block_replacement_node(limits: YamlRef<'_>, derived_pools: &[&mut NodePool]) -> bool {
     let CpuAndMemory { millicores: cpu, memory_mib: memory } = parse_millicores_and_mib(Some(limits));
     let needed = |size: fn(&NodePool) -> Option<u32>| -> u64 {

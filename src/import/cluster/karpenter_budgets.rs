@@ -1,4 +1,4 @@
-//! Reduces a NodePool's disruption budgets to the settings of `karpenter-drift`.
+//! Converts a Karpenter NodePool's disruption budgets into settings of the `karpenter-drift` upgrade strategy.
 //!
 //! Karpenter applies the smallest of the active budgets that list no reasons or list `Drifted`. Source: karpenter
 //! `pkg/apis/v1/nodepool.go`, `GetAllowedDisruptionsByReason`.
@@ -29,9 +29,9 @@ struct ScheduledDisruptionBudget {
     origin: Origin,
 }
 
-/// Reads a Karpenter NodePool's disruption budgets. `node_count` is the NodePool's node count. If the NodePool is
-/// imported as several node pools (`spans_several_pools`), each may use the whole budget, because Karpenter could take
-/// all its nodes from one pool.
+/// Reads the disruption budgets of a Karpenter NodePool with `node_count` nodes. `spans_several_pools` is true if its
+/// nodes are split into several simulated pools. Each of those then gets the whole budget, because all the nodes that
+/// Karpenter disrupts at once could be in one of them.
 pub(super) fn read_disruption_budgets(
     node_pool: Option<YamlRef<'_>>,
     node_count: u32,
@@ -97,8 +97,8 @@ fn parse_int_or_percent(yaml: YamlRef<'_>) -> Option<IntOrPercent> {
     text.parse().map(IntOrPercent::Int).ok().or_else(|| whole_percentage(text).ok())
 }
 
-/// Reads a cron schedule with a fixed time of day. A schedule for certain weekdays counts as daily if it lasts under a
-/// day.
+/// Parses a Karpenter disruption budget's cron schedule, if it starts at a fixed time of day. A schedule that is
+/// limited to certain weekdays is treated as daily if its duration is under 24 hours.
 fn parse_daily_schedule(budget: YamlRef<'_>, nodes: IntOrPercent) -> Option<ScheduledDisruptionBudget> {
     let lasts = span(budget.text_at("duration")?).ok()?;
     let cron = match budget.text_at("schedule")? {

@@ -153,7 +153,8 @@ fn read_instance_group(group: &Object<'_>, tool: &UpgradeTool, names: &mut Uniqu
     pool
 }
 
-/// Returns the upgrade strategy that models the kOps releases for the cluster's Kubernetes version.
+/// Returns the name of the built-in upgrade strategy that models kOps as it behaved at the cluster's Kubernetes
+/// version, such as `kops-1.15`.
 fn kops_strategy_for_version(cluster: &Cluster) -> &'static str {
     match cluster.version.as_ref().map(|known| known.value) {
         Some(version) if !version.at_least(1, 13) => "kops-2018",
@@ -162,7 +163,7 @@ fn kops_strategy_for_version(cluster: &Cluster) -> &'static str {
     }
 }
 
-/// Reads `spec.rollingUpdate` of a Cluster or an InstanceGroup. The strategies for older kOps releases ignore it.
+/// Reads `spec.rollingUpdate` of a kOps Cluster or InstanceGroup. Does nothing if an old kOps release is simulated.
 fn read_kops_rolling_update(pool: &mut NodePool, yaml: YamlRef<'_>) {
     let Some(rolling) = yaml.get("spec.rollingUpdate").filter(|_| pool.upgrade_tool_name() == Some("kops")) else {
         return;

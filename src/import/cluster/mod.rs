@@ -95,7 +95,7 @@ pub(super) struct NodePool {
     pub(super) taints: Vec<Taint>,
     /// The nodes of this pool that are known by name from the imported Kubernetes objects.
     pub(super) nodes: Vec<LiveNode>,
-    /// The location of a Node, if all the pool's nodes are labeled as excluded from external load balancers.
+    /// If all the pool's nodes are labeled as excluded from external load balancers, the input location of one of them.
     pub(super) lb_exclusion_location: Option<Location>,
     pub(super) unsupported_fields: Vec<UnsupportedField>,
     pub(super) unsimulated_inputs: Vec<Gap>,
@@ -210,8 +210,9 @@ impl Cluster {
         self.subnet_uses.extend(other.subnet_uses);
         self.control_plane = self.control_plane.or(other.control_plane);
         self.control_plane_nodes.extend(other.control_plane_nodes);
-        // If this cluster has node pools but no strategy yet, weigh the strategy of `other` against that of the largest
-        // pool. Live Nodes determine which pools exist, and a cluster definition adds only how they are upgraded.
+        // Merge the upgrade strategies. If only `other` names one, compare it with the upgrade tool of this cluster's
+        // largest node pool. Live Nodes determine which pools exist; a cluster definition adds only how they are
+        // upgraded.
         let known = self
             .strategy
             .take()

@@ -215,7 +215,8 @@ struct PoolGroupingKey<'a> {
 }
 
 /// Groups nodes by their provider's pool name, or else by shared properties such as instance type. Karpenter pools are
-/// also split by the labels that pods select, because a replacement node has only its pool's common labels.
+/// also split by the node labels that pods select, because a simulated replacement node gets only the labels that all
+/// nodes of its pool share.
 fn group_into_pools(nodes: &[NodeObject<'_>], selected_label_keys: &BTreeSet<String>) -> Vec<NodePool> {
     let mut groups: BTreeMap<PoolGroupingKey<'_>, Vec<&NodeObject<'_>>> = BTreeMap::new();
     for node in nodes {

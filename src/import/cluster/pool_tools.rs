@@ -1,4 +1,4 @@
-//! Writes each node pool's upgrade tool and rolling update settings, where they differ from `[strategy]`.
+//! Writes each node pool's upgrade tool and rolling update settings, where they differ from the cluster-wide ones.
 
 use super::{NodePool, strategies_share_tool_or_provider};
 use crate::base::Collect;

@@ -39,7 +39,7 @@ pub(super) fn read_cluster_from_static_pods(objects: &[Object<'_>]) -> Cluster {
     cluster
 }
 
-/// The lowest plausible etcd major version. A lower etcd image tag is the distribution's Kubernetes version.
+/// The lowest major version in an etcd image tag that is taken as etcd's own. A 1.x tag is a Kubernetes version.
 const MIN_PLAUSIBLE_ETCD_MAJOR: u16 = 2;
 /// The names of the control-plane components, which are used to recognize their static pods by name.
 const CONTROL_PLANE_COMPONENTS: [&str; 4] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd"];
@@ -64,7 +64,7 @@ fn is_api_server(object: &Object<'_>) -> bool {
     is_pod_of_components(object, &["kube-apiserver"]) && is_static_pod(object)
 }
 
-/// Whether the input has an API server's static pod, which no managed control plane shows.
+/// Whether the input has a kube-apiserver static pod, which means that the control plane is self-hosted.
 pub(super) fn has_api_server(objects: &[Object<'_>]) -> bool {
     objects.iter().any(is_api_server)
 }

@@ -54,8 +54,8 @@ impl AddressRange {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum AddressesPerNode {
     Fixed(u64),
-    /// One IP address for the node and one per pod that it can run, as with Azure CNI in the node subnet. Holds the
-    /// maximum number of pods; `None` uses the maximum of the live nodes.
+    /// Each node takes one IP address for itself and one for each pod that it can run, as with Azure CNI in the node
+    /// subnet. The value is the node's pod limit; if `None`, the limit of the live nodes is used.
     NodeAndPods(Option<u32>),
 }
 

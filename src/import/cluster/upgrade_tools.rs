@@ -101,8 +101,8 @@ pub(super) fn apply_pool_definitions(cluster: &mut Cluster, definitions: &[NodeP
     }
 }
 
-/// Whether `definition` defines the node pool `live`. For Cluster API, the live name is that of a MachineSet, so it
-/// only has to contain the defined name.
+/// Whether the configured node group `definition` and the running node pool `live` have the same name. With Cluster
+/// API, the live pool is named after a MachineSet, so its name only has to contain the configured one.
 fn is_definition_of_live_pool(definition: &NodePool, live: &NodePool) -> bool {
     let (Some(defined), Some(group)) = (&definition.node_group_name, &live.node_group_name) else { return false };
     defined == group
@@ -124,8 +124,8 @@ pub(super) fn strategy_of_largest_pool(pools: &[NodePool]) -> Option<UpgradeTool
     Some(UpgradeTool { name: tool.name.clone(), setting_lines: Vec::new() })
 }
 
-/// Replaces the upgrade strategies of managed Kubernetes services that were inferred from node labels. Used for a
-/// cluster whose control plane is self-hosted.
+/// Discards the managed-service upgrade strategies (EKS, GKE, AKS) that node labels suggested, because the control
+/// plane is self-hosted. Falls back to the worker nodes' own upgrade tool, or else to kubeadm.
 pub(super) fn replace_cloud_managed_strategies(cluster: &mut Cluster) {
     let is_managed = |name: &str| catalog::find(name).is_ok_and(|strategy| strategy.hides_etcd);
     for pool in &mut cluster.pools {

@@ -31,8 +31,9 @@ impl FactsFile {
                 lines += &format!("  {},  # {}\n", toml_string(&entry.id), escaped(&entry.reason));
                 continue;
             }
-            // Do not suggest the id of a finding with a different prefix: the unmatched id may refer to unsimulated
-            // input that has since been fixed.
+            // Exclude findings of another type (id prefix) from the "did you mean" candidates. The unknown id may
+            // belong to a warning about unsimulated input that has since been fixed, so such a suggestion would
+            // mislead.
             let prefix = entry.id.split(':').next();
             let is_finding =
                 |id: &str| SUPPRESSIBLE_FINDING_ID_PREFIXES.iter().any(|prefix| id.split(':').next() == Some(prefix));

@@ -12,7 +12,7 @@ use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::output::tables::{Origin, TomlLine, toml_string};
 
 const TRAFFIC_KEY_PREFIX: &str = "traffic.";
-/// The `from` value of clients that run inside the cluster but not in an imported workload.
+/// The value of a client group's `from` key that places its simulated clients on a dedicated node pool in the cluster.
 const CLIENT_NODE_POOL_SOURCE: &str = "pool:clients";
 
 /// A group of simulated clients, with one TOML line per key so that each value records its own source.
@@ -66,7 +66,7 @@ impl ClientGroup {
         self.line_with_key("from")?.value.trim_matches('"').strip_prefix("app:")
     }
 
-    /// Fills in connection defaults, and returns the `traffic.NAME.KEY` lines for the workload's table.
+    /// Fills in default connection settings, and returns this client group's settings as `traffic.NAME.KEY` TOML lines.
     fn into_toml_lines(mut self) -> impl Iterator<Item = TomlLine> {
         match self.line_with_key("connections").cloned() {
             None if self.line_with_key("dns_queries").is_some() => {}

@@ -1,7 +1,7 @@
-//! The facts file: what users know about their workloads and the manifests do not say.
+//! The facts file (`rollproof-facts.toml`), in which users give values that manifests lack, such as start-up times.
 //!
-//! [`parse`] checks the file. The import then writes each fact into the scenario in place of the assumed value, with
-//! the fact's line as its origin. Whatever stores or hashes a scenario therefore covers the facts too.
+//! [`parse`] validates the file. The import then writes each value into the scenario in place of its own guess, and
+//! records the line that it came from. A stored or hashed scenario therefore includes these values.
 
 mod accept;
 mod clients;
@@ -37,8 +37,8 @@ struct WorkloadOverrides {
     name: WorkloadRef,
     /// User-supplied values for the workload's process, such as `start_up` and `on_sigterm`.
     process_settings: Vec<TomlLine>,
-    /// User-supplied values for the workload's clients. `rps` applies only to clients that are not workloads; the other
-    /// keys also apply to calling workloads.
+    /// User-supplied settings for the workload's clients. Except for the request rate (`rps`), they also apply to other
+    /// workloads that call this one.
     client_settings: Vec<TomlLine>,
     callers: Vec<CallerOverrides>,
 }

@@ -65,8 +65,8 @@ const UPGRADE_LIMIT_SETTING_TYPES: &[(&str, SettingValueType)] = &[
     ("max_api_degraded", SettingValueType::OrUnlimited(&DURATION_VALUE_TYPE)),
     ("laws", SettingValueType::Invariants),
 ];
-/// The limits on an upgrade that users may set only in the `[objective]` table itself, and not separately for each
-/// number of faults in `[objective.faults.N]`.
+/// The keys and value types of the upgrade limits that apply regardless of how many faults are injected. They are
+/// allowed in `[objective]`, but not in `[objective.faults.N]`.
 const TOP_LEVEL_UPGRADE_LIMIT_TYPES: &[(&str, SettingValueType)] =
     &[("max_duration", SettingValueType::OrUnlimited(&POSITIVE_DURATION_VALUE_TYPE))];
 

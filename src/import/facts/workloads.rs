@@ -19,7 +19,7 @@ pub(crate) struct UserOverridesByWorkload<'f> {
 /// The settings that the user supplied for one workload, with its callers resolved to workload indexes.
 pub(super) struct ResolvedWorkloadOverrides<'f> {
     pub(super) overrides: &'f WorkloadOverrides,
-    /// The scenario keys and values for each caller, by the index of the calling workload.
+    /// The user-supplied client settings of each workload that calls this one, by the caller's workload index.
     pub(super) callers: BTreeMap<usize, &'f [TomlLine]>,
 }
 

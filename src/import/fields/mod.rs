@@ -1,8 +1,8 @@
 //! Classifies every field of the Kubernetes kinds that the import reads, so that none is dropped silently.
 //!
-//! A field is simulated, irrelevant to upgrades, or unsupported. An unsupported field is listed in the scenario, or is
-//! a gap (unsimulated input that prevents a HOLDS verdict) if it could hide a violation. A field without a rule is
-//! unsupported: it is a gap in a pod template, PodDisruptionBudget, Service or Node, and is listed elsewhere.
+//! A field is simulated, irrelevant to upgrades, or unsupported. Unsupported fields are reported in the scenario. One
+//! that could hide an upgrade failure also prevents the upgrade from being reported as safe. An unknown field is
+//! assumed to do so if it is in a pod template, PodDisruptionBudget, Service or Node.
 
 mod annotations;
 mod common;
@@ -93,13 +93,14 @@ fn is_removed_by_drain(pod: &Object<'_>) -> bool {
     !stays && pod.yaml.get("spec.nodeName").is_some()
 }
 
-/// How a Kubernetes object is used. Decides whether ignoring its unsupported fields could hide an upgrade failure.
+/// The properties of a Kubernetes object that decide whether ignoring its unsupported fields could hide an upgrade
+/// failure.
 #[derive(Clone, Copy, Debug)]
 struct ObjectDrainRelevance {
     /// Whether the pods that the object runs or selects belong to DaemonSets, which a drain does not move.
     is_for_daemon_set: bool,
-    /// False for a workload without replicas, a Service without clients and a Node without pods to evict. Ignoring a
-    /// known field of such an object cannot hide an upgrade failure.
+    /// Whether the object is in use. False for a workload without replicas, a Service without clients and a Node
+    /// without pods to evict. Ignoring a known but unsupported field of an unused object is harmless.
     is_active: bool,
 }
 
@@ -172,8 +173,8 @@ impl<'a> FieldWalker<'a> {
         });
     }
 
-    /// Whether an unknown field at the current path could hide an upgrade failure. This is assumed in a Pod, pod
-    /// template, PodDisruptionBudget, Service or Node.
+    /// Whether ignoring an unknown field at the current path could hide an upgrade failure. True for any field of a
+    /// Pod, pod template, PodDisruptionBudget, Service or Node.
     fn unknown_field_may_hide_violation(&self) -> bool {
         matches!(self.object.kind, Kind::Pod | Kind::Pdb | Kind::Service | Kind::Node)
             || self.path.starts_with(&["spec", "template"])

@@ -302,8 +302,8 @@ const WEBHOOK_CONFIGURATION_FIELD_RULES: FieldRuleSet = &[
         "webhooks",
         &[
             simulated_fields_rule("clientConfig failurePolicy name namespaceSelector objectSelector timeoutSeconds"),
-            // `matchConditions` is not evaluated, but `apps::webhooks` reports that, and only for webhooks that are
-            // simulated.
+            // `matchConditions` is not evaluated. It is marked as simulated here only to avoid a duplicate report:
+            // `apps::webhooks` reports it for each simulated webhook.
             simulated_fields_rule("matchConditions"),
             nested_fields_rule("rules", WEBHOOK_RULE_FIELD_RULES),
             irrelevant_fields(
@@ -316,8 +316,8 @@ const WEBHOOK_CONFIGURATION_FIELD_RULES: FieldRuleSet = &[
 
 const WEBHOOK_RULE_FIELD_RULES: FieldRuleSet = &[
     simulated_fields_rule("apiGroups operations scope"),
-    // Report a webhook's `resources` only if they match nothing but evictions. A general policy engine lists evictions
-    // among many other resources.
+    // Warn only about a webhook rule that matches nothing but `pods/eviction`, because it is meant to block evictions.
+    // A general policy engine lists evictions among many other resources.
     unsupported_risky_fields(
         "resources",
         "this webhook exists to refuse or delay evictions, but the simulated one allows them all",

@@ -15,14 +15,14 @@ pub(super) enum FieldHandling {
     Irrelevant,
     /// The field's children have their own rules. For a list, the rules apply to each item.
     Nested(FieldRuleSet),
-    /// The rest of the key after the matched prefix is looked up in the contained field rules.
+    /// For keys with a common prefix, such as annotations: the part after the prefix is classified by these rules.
     NestedAfterPrefix(FieldRuleSet),
-    /// The field is not simulated, but cannot hide an upgrade failure: ignoring it is conservative, or an assumed value
-    /// covers it.
+    /// The field is not simulated, but ignoring it cannot hide an upgrade failure, for example because the simulation
+    /// then errs on the pessimistic side.
     UnsupportedHarmless { effect: &'static str },
     /// The field is not simulated, and ignoring it could hide an upgrade failure.
     UnsupportedRisky { effect: &'static str, fix: &'static str },
-    /// The field is treated as unknown. Used for annotation prefixes under which unrecognized keys must not be ignored.
+    /// The field is reported like an unknown field. Used for unrecognized keys under a known annotation prefix.
     Unclassified,
 }
 
@@ -81,7 +81,8 @@ impl FieldRule {
     }
 }
 
-/// Returns each rule that names the field `key`, or else the first whose pattern matches. Empty if there is none.
+/// Returns the rules in `schema` that list the manifest field `key` by its exact name. If there are none, returns the
+/// first rule with a matching wildcard pattern, if any.
 pub(super) fn field_rules_for_key(schema: FieldRuleSet, key: &str) -> Vec<&'static FieldRule> {
     let mut rules = schema.iter().filter(|rule| rule.field_names().any(|name| name == key)).collect_vec();
     if rules.is_empty() {
@@ -109,7 +110,8 @@ pub(super) const fn nested_fields_rule(names: &'static str, schema: FieldRuleSet
     FieldRule::new(names, FieldHandling::Nested(schema))
 }
 
-/// Classifies the keys with a prefix by looking up the rest in `schema`. `pattern` is the prefix followed by `*`.
+/// Builds a rule for the keys that match `pattern` (a prefix followed by `*`), such as a cloud's load balancer
+/// annotations. The part of each key after the prefix is classified by `schema`.
 pub(super) const fn prefixed_keys_rule(pattern: &'static str, schema: FieldRuleSet) -> FieldRule {
     FieldRule::new(pattern, FieldHandling::NestedAfterPrefix(schema))
 }

@@ -1,4 +1,5 @@
-//! Checks the field rules against the API server's OpenAPI schema. `api_fields.txt` says how it is generated.
+//! Tests that the import classifies every Kubernetes API field in `api_fields.txt`, a listing that is generated from
+//! the API server's OpenAPI schema. That file says how to regenerate it.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +9,7 @@ use crate::import::objects::kinds::Kind;
 
 const KUBERNETES_API_FIELD_LISTING: &str = include_str!("api_fields.txt");
 
-/// Finds the Kubernetes API field listing's lines that start with `line_prefix`, and returns their other words.
+/// For each line of the Kubernetes API field list that starts with `line_prefix`, yields the words after the prefix.
 fn api_field_list_rows_with_prefix(line_prefix: &str) -> impl Iterator<Item = Vec<&'static str>> {
     KUBERNETES_API_FIELD_LISTING
         .lines()

@@ -114,7 +114,7 @@ impl Kind {
         }
     }
 
-    /// Continues [`Kind::classify`] with the kinds that define clusters and node groups, and any remaining kind.
+    /// The second half of [`Kind::classify`]: recognizes cluster and node group definitions, and all remaining kinds.
     fn classify_infrastructure(group: &str, kind: &str) -> Kind {
         match (group, kind) {
             ("kops.k8s.io" | "kops", "Cluster") => Kind::KopsCluster,
@@ -254,7 +254,7 @@ const IRRELEVANT_KINDS: [(&str, &str); 35] = [
     ("policy", "PodSecurityPolicy"),
     ("rbac.authorization.k8s.io", "*"),
     ("security.istio.io", "*"),
-    // State that controllers derive from the kinds that are simulated.
+    // Generated or bookkeeping objects, such as Endpoints and Events, which do not configure how an upgrade runs.
     ("", "Binding ComponentStatus Endpoints Event PodTemplate"),
     ("apps", "ControllerRevision"),
     ("coordination.k8s.io", "*"),
@@ -270,7 +270,7 @@ const IRRELEVANT_KINDS: [(&str, &str); 35] = [
     // Monitoring configuration, which does not affect an upgrade.
     ("monitoring.coreos.com", "PodMonitor Probe PrometheusRule ScrapeConfig ServiceMonitor"),
     ("telemetry.istio.io", "*"),
-    // Machine and volume provisioning details, which do not determine how many machines or volumes exist.
+    // Provisioning details of machines and volumes. They do not change how many exist, so the import ignores them.
     ("bootstrap.cluster.x-k8s.io", "*"),
     ("infrastructure.cluster.x-k8s.io", "*"),
     ("karpenter.azure.com", "*"),

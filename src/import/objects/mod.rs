@@ -131,8 +131,8 @@ impl ObjectFilter {
     pub(super) fn includes_object(&self, object: &Object<'_>, file: &str) -> bool {
         let named = format!("{}/{}", object.namespace, object.name);
         let excluded = |pattern: &GlobPattern| [file, object.namespace, &named].iter().any(|text| pattern.fits(text));
-        // An object without `spec` may be truncated before its namespace. Do not filter it out by namespace, so that
-        // the truncation is reported.
+        // If an object has neither `spec` nor a namespace, its file may be truncated. Keep the object despite the
+        // namespace filter, so that the truncation is reported.
         let has_default_namespace = is_namespaced(object.kind) && object.yaml.field("spec").is_some();
         let namespace = object.yaml.text_at("metadata.namespace").is_none() && !has_default_namespace
             || self.namespaces.is_empty()

@@ -1,6 +1,7 @@
-//! Gaps: input that is not simulated and could hide a violation. Each becomes a `[[gap]]` table of the scenario.
+//! Reports the parts of the input that are not simulated and could hide an upgrade failure, as `[[gap]]` tables.
 //!
-//! An id has no line number and no generated name, so that `--accept ID` survives edits and node replacements.
+//! A gap's id contains no line number or generated name, so that a user's `--accept ID` still matches after manifests
+//! are edited or nodes are replaced.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -31,8 +32,8 @@ pub(crate) enum UnsimulatedSubject<'a> {
 
 const NO_PODS_GAP_ID_PREFIX: &str = "no-pods";
 
-/// A part of the input that is not simulated and could hide a violation. `L` is its location: a [`Location`] while the
-/// scenario is built, and an optional `FILE:LINE` in the output.
+/// A part of the input that is not simulated and could hide an upgrade failure. `L` is the type of its location: a
+/// [`Location`] while the scenario is built, and an optional `FILE:LINE` in the output.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Gap<L = Location> {
     pub(crate) id: String,
@@ -150,7 +151,7 @@ pub(crate) fn render_unsimulated_input_toml(gaps: &[GapWithFormattedLocation]) -
     text
 }
 
-/// Replaces each character that a shell, or a comma-separated list, would interpret.
+/// Replaces with `_` each character that is special in a shell or in a comma-separated list.
 fn replace_shell_special_chars(id: &str) -> String {
     id.replace(|c: char| !c.is_ascii_alphanumeric() && !"-_./:".contains(c), "_")
 }

@@ -8,7 +8,8 @@ use crate::config::escaped;
 /// The maximum width of a TOML line with a trailing comment. If it would be wider, the comment goes above the value.
 const MAX_TOML_LINE_WIDTH: usize = 110;
 
-/// The smallest CPU (millicores) or memory (MiB) request that a scenario accepts without a missing-unit warning.
+/// A CPU (millicores) or memory (MiB) request below this value must be written with its unit, or loading the scenario
+/// warns that the unit is probably missing.
 const MIN_UNITLESS_RESOURCE_REQUEST: u32 = 10;
 
 /// The header of a scenario file, which explains the comments that give each value's origin.

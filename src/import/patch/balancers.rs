@@ -101,7 +101,8 @@ impl<'a> PatchPlanner<'_, 'a> {
         backends
     }
 
-    /// Configures an NLB, or an ALB. An annotation on the Service overrides the Ingress's for this backend only.
+    /// Returns the Service annotation edits that apply `change` to an AWS NLB or ALB target group. For an ALB, a
+    /// Service annotation overrides the Ingress's for this backend only.
     fn target_group_edits(&self, backend: BalancerBackend<'a>, change: &BalancerChange) -> Option<Vec<Edit>> {
         let BalancerBackend { service, ingress } = backend;
         let (prefix, checks) = if ingress.is_some() {

@@ -11,7 +11,7 @@ const MERGE_PATCH_API_GROUPS: [&str; 4] = ["", "apps", "autoscaling", "policy"];
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum PathStep {
     Key(String),
-    /// An element of `containers`, which a merge patch identifies by its name.
+    /// An index into `containers`. A strategic merge patch refers to the container by name instead.
     Container(usize),
     /// The index of an element in a list other than `containers`. Editing the element needs a JSON patch, because
     /// kustomize and kubectl merge such lists differently.
@@ -77,8 +77,8 @@ fn yaml_child_at_step<'n>(parent: YamlRef<'n>, step: &PathStep) -> Option<YamlRe
 #[derive(Clone, Debug)]
 pub(super) struct Edit {
     pub(super) path: FieldPath,
-    /// The new value, or `Null` to remove the field. A mapping must not replace another, because a merge patch would
-    /// merge the two.
+    /// The new value, or `Null` to remove the field. Do not use a mapping to overwrite an existing mapping: a strategic
+    /// merge patch would merge the two instead.
     value: Yaml,
     /// Why the field changes. Empty if the previous edit's reason covers it.
     reason: String,
@@ -101,8 +101,8 @@ impl Edit {
         }
     }
 
-    /// Rewrites the edit to set the first field on its path that `object` lacks, because a JSON patch does not create
-    /// missing parents.
+    /// If `object` lacks parents of the edited field, returns an edit that sets the outermost missing parent to a
+    /// nested value. A JSON patch does not create missing parents.
     fn wrap_in_missing_parents(&self, object: YamlRef<'_>) -> Edit {
         let steps = self.path.0.iter();
         let existing = steps.scan(object, |at, step| yaml_child_at_step(*at, step).inspect(|next| *at = *next)).count();
@@ -173,7 +173,8 @@ impl<'a> EditedObject<'a> {
         MERGE_PATCH_API_GROUPS.contains(&self.object.api_group()) && self.object.kind_name != "DeploymentConfig"
     }
 
-    /// The edits as a strategic merge patch without the object's header, unless they need a JSON patch.
+    /// Returns the edits as a strategic merge patch, without `apiVersion`, `kind` and name. `None` if they can only be
+    /// expressed as a JSON patch.
     pub(super) fn to_strategic_merge_patch(&self) -> Option<Vec<CommentedEntry>> {
         let mut patch = Yaml::Map(Vec::new());
         for edit in &self.edits {
@@ -182,8 +183,8 @@ impl<'a> EditedObject<'a> {
         if let (true, Yaml::Map(entries)) = (self.is_built_in_kind(), patch) { Some(entries) } else { None }
     }
 
-    /// The edits as a JSON patch. The patch fails instead of changing another container if the containers are
-    /// reordered.
+    /// Returns the edits as a JSON patch. It includes a `test` of each edited container's name, so that it fails if the
+    /// containers have been reordered.
     pub(super) fn to_json_patch(&self) -> Yaml {
         let (mut node, mut operations, mut tested) = (self.object.yaml.node.clone(), Vec::new(), Vec::new());
         for edit in &self.edits {

@@ -74,8 +74,8 @@ fn build_patch_file(edited: &EditedObject<'_>, name_is_unique: bool, names: &mut
     let namespace = object.yaml.text_at("metadata.namespace");
     let merge_patch = edited.to_strategic_merge_patch();
     let mut entry = vec![CommentedEntry::new("path", name.as_str())];
-    // Give the patch a `target` if kustomize cannot find the object otherwise: a JSON patch does not name it, and a
-    // kustomization sets `namespace` only after it has applied its components.
+    // kustomize needs an explicit `target` in two cases: a JSON patch does not name its object, and a namespace may not
+    // match yet, because a kustomization sets `namespace` only after it has applied its components.
     if merge_patch.is_none() || name_is_unique && namespace.is_some() && !object.is_exported_from_cluster() {
         entry.push(CommentedEntry::new("target", kustomize_patch_target(object, name_is_unique)));
     }
@@ -95,7 +95,8 @@ fn build_patch_file(edited: &EditedObject<'_>, name_is_unique: bool, names: &mut
     PatchFile { name, text, title, kubectl_args: kubectl, restarts_pods, kustomize_entry: Some(Yaml::Map(entry)) }
 }
 
-/// Returns the object's resource type for kubectl, with the API version where a merge patch depends on it.
+/// Returns the resource type for `kubectl patch`, such as `deployment`. For a built-in kind outside `v1`, `apps/v1` and
+/// `policy/v1` it includes the API version, because a merge patch depends on the version.
 fn kubectl_resource_type(edited: &EditedObject<'_>) -> String {
     let (object, kind) = (&edited.object, edited.object.kind_name.to_lowercase());
     match object.api_version.split_once('/') {

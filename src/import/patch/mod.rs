@@ -35,8 +35,8 @@ pub(super) struct ImportedObjects<'r, 'a> {
     pub(super) object_index: &'r ObjectIndex<'a>,
     pub(super) apps: &'r [App<'a>],
     pub(super) services: &'r [Service<'a>],
-    /// The scenario's `[[budget]]` tables. Each is a PodDisruptionBudget that covers several workloads, or is an
-    /// additional one for a workload.
+    /// The scenario's `[[budget]]` tables: PodDisruptionBudgets that select several workloads, or a workload that
+    /// already has another PDB.
     pub(super) shared_pdb_tables: &'r [ScenarioTable],
     /// The Kubernetes version before the upgrade.
     pub(super) current_version: Version,
@@ -114,8 +114,8 @@ fn apply_patches_to_input(files: &InputFiles, planner: &PatchPlanner<'_, '_>) ->
     patched
 }
 
-/// Returns the edited object as it would be after its rollout. Drops `status` if a healthy workload gains replicas,
-/// because the import would treat the missing pods as pods that cannot be created.
+/// Returns the edited object as it would be after its rollout. If the edit adds replicas to a healthy workload, removes
+/// the outdated `status`, which would make the new pods look as if their creation had failed.
 fn object_after_rollout(edited: &EditedObject<'_>) -> YamlNode {
     let mut node = edited.node.clone();
     let (before, after) = (edited.object.yaml, edited.node.root());

@@ -101,7 +101,7 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
         planner
     }
 
-    /// The objects of a kind in a namespace. Cluster-scoped objects are in `default`.
+    /// The objects of a kind in a namespace. To get cluster-scoped objects, pass the namespace `default`.
     pub(super) fn objects_of_kind(&self, kind: Kind, namespace: &'a str) -> &[Object<'a>] {
         self.objects_by_kind.get(&(kind, namespace)).map_or(&[], Vec::as_slice)
     }

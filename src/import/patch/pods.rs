@@ -116,8 +116,8 @@ impl<'a> PatchPlanner<'_, 'a> {
         Ok(PlannedEdits::for_object(app.object, edits).with_note(note))
     }
 
-    /// Plans a change of the preStop handler type. [`PatchPlanner::plan_pre_stop_sleep`] chooses the handler, so this
-    /// only checks that the hooks were written.
+    /// Checks that a requested change of the preStop handler type (`sleep` or `exec`) is covered by the edits that
+    /// [`PatchPlanner::plan_pre_stop_sleep`] has planned. Adds no edits, and fails if no hook was changed.
     pub(super) fn plan_pre_stop_handler_type(&self, subject: &WorkloadWithServices<'_, 'a>) -> PlanResult<'a> {
         let (before, after) = (subject.app.object.yaml, self.object_with_planned_edits(&subject.app.object));
         let hook = |server: &ServingContainer<'_>, at| {
@@ -279,8 +279,8 @@ fn prepend_sleep_to_hook(server: ServingContainer<'_>, hook: YamlRef<'_>, second
     };
     let command: Vec<&str> = hook.items_at("exec.command").map(YamlRef::text).collect::<Option<_>>()?;
     let [shell, flag, script] = command[..] else { return (slept >= seconds).then(PreStopHookEdits::default) };
-    // Give up unless the hook is a shell script that can be copied and can run `sleep`. An empty script may be a very
-    // long one that the YAML parser dropped.
+    // Give up unless the hook is a shell script without secrets, in an image that has `sleep`. Also give up on an empty
+    // script, because the YAML parser replaces very long strings with empty ones.
     if !hooks::is_shell_script_flag(shell, flag)
         || script.is_empty()
         || may_hold_secret(script)
@@ -311,11 +311,12 @@ struct NewReadinessProbe {
     review_note: Option<&'static str>,
 }
 
-/// Copies a probe's handler and timeout, if the handler is one of `handlers` and can be copied.
+/// Copies a probe's handler (such as `httpGet`) and timeout for use in a new probe. `None` if the handler type is not
+/// in `handlers`, or if the handler may contain a secret or has an empty argument.
 fn copy_probe_handler(probe: YamlRef<'_>, handlers: &[&str]) -> Option<Vec<CommentedEntry>> {
     let (key, handler) = handlers.iter().find_map(|key| Some((key, probe.field(key)?)))?;
     // Copy an `exec` probe's arguments as strings, even those that look like numbers. Give up on an empty argument,
-    // which may be one that was too long for the YAML parser to keep.
+    // because the YAML parser replaces very long strings with empty ones.
     let command: Vec<&str> =
         handler.items_at("command").map(|word| word.text().filter(|it| !it.is_empty())).collect::<Option<_>>()?;
     let handler = if command.is_empty() {

@@ -8,7 +8,7 @@ use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
 use crate::import::objects::{Labels, Object, labels_at};
 
-/// Parts of the names of labels whose values change with each release or rollout; an estimate.
+/// Substrings of label keys whose values are likely to change with each release or rollout; an estimate.
 const PER_RELEASE_LABEL_KEY_PARTS: [&str; 8] =
     ["version", "chart", "hash", "revision", "commit", "build", "-uid", "checksum"];
 
@@ -65,8 +65,8 @@ impl<'a> SelectorBuilder<'a> {
 }
 
 impl<'a> PatchPlanner<'_, 'a> {
-    /// A selector for the workload's pods and no others. `spec.selector` alone may also match a canary or a Job, whose
-    /// pods could then have two PodDisruptionBudgets, and the API server refuses to evict such a pod.
+    /// Builds a label selector that matches only this workload's pods. `spec.selector` alone may also match a canary's
+    /// or a Job's pods. A new PDB could then be their second one, and a pod with two PDBs cannot be evicted.
     pub(super) fn selector_for_only_this_workload(&self, app: &App<'a>) -> Result<Yaml, ManualChangeReason> {
         let mut terms = SelectorBuilder::from_workload(app);
         let mut selector = terms.to_selector();

@@ -66,7 +66,7 @@ impl Yaml {
         Yaml::List(texts.into_iter().map(Yaml::from).collect_vec())
     }
 
-    /// A copy of a part of a manifest. Scalars other than integers become text.
+    /// Converts a parsed manifest value for use in a patch. Scalars other than integers and null become strings.
     pub(super) fn from_parsed(yaml: YamlRef<'_>) -> Yaml {
         match &yaml.node.value {
             YamlValue::Scalar { .. } => match yaml.as_int().filter(|_| !yaml.is_quoted()) {

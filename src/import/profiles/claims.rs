@@ -48,8 +48,9 @@ impl<'a> StorageSystemPvcs<'a> {
         claims
     }
 
-    /// Returns whether the storage system provisions the PVC `claim`, and if so records its StorageClass. A PVC with an
-    /// unknown default class counts, because a storage system usually installs the default class.
+    /// Returns whether the PVC `claim` uses the provisioner `source`, and if so records its StorageClass. Also true if
+    /// the PVC names no class and the default class is not in the input, because a storage system usually installs the
+    /// default class.
     fn record_pvc_if_provisioner_matches(
         &mut self,
         claim: YamlRef<'_>,

@@ -19,7 +19,8 @@ use crate::import::syntax::tree::{Document, YamlNode, YamlValue};
 pub(super) struct OperatorCreatedObjectsRule {
     /// Queries for the owner objects, such as custom resources, for which the operator creates objects.
     pub(super) owner_queries: Vec<ObjectQuery>,
-    /// An expression that selects a list in the owner object. The manifest is generated once for each list item.
+    /// An expression that selects a list in the custom resource. If set, the manifest is generated once per list
+    /// element.
     for_each_item: Option<Expression>,
     lookups: NamedObjectQueries,
     manifest: Vec<YamlTemplate>,
@@ -72,7 +73,7 @@ impl OperatorCreatedObjectsRule {
 fn locate_line_in_toml_string(text: &Item<'_>, line: u32, sources: &Sources) -> InputLocation {
     let InputLocation::At(source, span) = text.place() else { return text.place() };
     let written = sources.text(source).get(span.start..span.end).unwrap_or_default();
-    // If the string starts on the line after its opening quotes, TOML drops that line break, so count one more line.
+    // TOML drops a line break directly after a multi-line string's opening quotes, so add it back to the line count.
     let dropped_line_breaks = usize::from(written.lines().next().is_some_and(|first| first.len() == "'''".len()));
     let start =
         (line as usize + dropped_line_breaks).checked_sub(2).and_then(|breaks| written.match_indices('\n').nth(breaks));
@@ -113,7 +114,7 @@ impl<'a> InputPodsByNamespace<'a> {
     }
 
     /// Whether the input already has pods that match the selector of `created`, a workload that an operator would
-    /// create. If `created` is a DaemonSet, Pod objects do not count, because it must also run pods on future nodes.
+    /// create. For a DaemonSet, existing Pod objects are not enough, because new nodes need its pods too.
     fn has_pods_of_workload(&self, created: &Object<'_>) -> bool {
         let Some(selector) = created.yaml.get("spec.selector").filter(|_| is_workload_kind(created.kind)) else {
             return false;
@@ -125,8 +126,8 @@ impl<'a> InputPodsByNamespace<'a> {
 }
 
 impl ProductProfile {
-    /// Whether the object is of a kind that this profile describes: its operator creates objects for it, or it has no
-    /// pods of its own.
+    /// Whether this product profile (a TOML description of an operator or other product) lists the object's kind among
+    /// its custom resources.
     fn recognizes_object_kind(&self, object: &Object<'_>) -> bool {
         let mut sources =
             self.creation_rules.iter().flat_map(|rule| &rule.owner_queries).chain(&self.extra_resource_queries);
@@ -176,8 +177,8 @@ pub(crate) fn merge_operator_objects<'a>(objects: &[Object<'a>], created: &'a [D
         if object.name.is_empty() || pods.has_pods_of_workload(&object) || !known.insert(object.identity()) {
             continue;
         }
-        // If a generated workload is named after its owner, messages call it by the owner's kind, because that is the
-        // object which the user wrote.
+        // If a generated workload has the name of its custom resource, show that resource's kind in messages, because
+        // it is the object that the user wrote.
         if let Some((kind, _)) =
             object.owner_kind_and_name().filter(|(_, name)| *name == object.name && is_workload_kind(object.kind))
         {

@@ -1,8 +1,8 @@
 //! The `$(...)` expressions with which a profile (a TOML description of third-party software) reads values from
-//! Kubernetes objects.
+//! Kubernetes objects, such as `$(spec.mon.count | 3)`.
 //!
-//! An expression is `[not] VALUE [OPERATOR VALUE]`. A value is one or more terms separated by `|`, of which the first
-//! that exists counts. A term is a dotted path, a literal, or `min` or `max` followed by paths.
+//! An expression is `[not] VALUE [OPERATOR VALUE]`. A value lists fallbacks separated by `|`, and the first that exists
+//! is used. Each is a dotted path, a literal, or `min` or `max` followed by paths.
 
 use crate::base::Collect;
 use crate::import::syntax::tree::{Location, YamlRef, YamlValue};
@@ -84,8 +84,9 @@ impl<'a> ExprVariables<'a> {
     }
 }
 
-/// Adds the values at `path` below `yaml`. A key may contain dots. In a list, a step selects an item by its index or
-/// its `name`, or else applies to every item. In a text, the rest of the path is the key of a `key: value` line.
+/// Appends to `found` the values at the field path `path` below `yaml`. In a mapping, several path segments may form
+/// one dotted key. In a list, a segment selects an element by index or `name`, or else applies to every element. In a
+/// string, such as a config file, the rest of the path is the key of a `key: value` line.
 fn collect_values_at_path<'a>(yaml: YamlRef<'a>, path: &[String], found: &mut Vec<ExprValue<'a>>) {
     let Some(step) = path.first() else { return found.push(ExprValue::Node(yaml)) };
     match &yaml.node.value {

@@ -62,7 +62,8 @@ const BUILT_IN_PROFILE_FILES: &[(&str, &str)] = embedded! {
     "traefik.toml",
 };
 
-/// The parsed files of `shipped/`. An invalid file would be dropped here, but a test ensures that there is none.
+/// The built-in descriptions of third-party software, parsed from the TOML files in `shipped/`. An invalid file would
+/// be skipped, but a test ensures that there is none.
 static BUILT_IN_PRODUCT_PROFILES: LazyLock<Vec<ProductProfile>> = LazyLock::new(|| {
     BUILT_IN_PROFILE_FILES.iter().filter_map(|(name, text)| parse_profile_text(name, text).ok()).collect_vec()
 });
@@ -77,7 +78,7 @@ pub(super) struct ProductProfile {
     pub(super) name: String,
     /// The product's name in messages, such as `CloudNativePG`.
     pub(super) product_name: String,
-    /// Additional custom resource kinds that this profile reads, and for which no operator runs pods.
+    /// Further custom resource kinds of this product. They only hold configuration: no operator runs pods for them.
     extra_resource_queries: Vec<ObjectQuery>,
     creation_rules: Vec<OperatorCreatedObjectsRule>,
     workload_rules: Vec<ProfileWorkloadRule>,

@@ -1,5 +1,5 @@
-//! The tables of a profile (a TOML description of third-party software) that describe DNS servers, proxies, Gateway API
-//! controllers and layer 2 announcers. `docs/networking.md` describes their keys.
+//! Parses the networking tables of a profile (a TOML description of third-party software): DNS servers, proxies,
+//! Gateway API controllers and layer 2 load balancers such as MetalLB. `docs/networking.md` describes their keys.
 
 use super::matcher::parse_glob_patterns;
 use super::{ProductProfile, ProductProfiles};
@@ -77,13 +77,13 @@ pub(crate) struct L2Announcer {
     pub(crate) preset: String,
     /// The kind of the policy objects that enable layer 2 announcements.
     pub(crate) policy_kind: String,
-    /// The dotted path, in an object of kind `policy_kind`, of a boolean that must be true for that object to apply.
+    /// The path of the boolean field that enables a layer 2 announcement policy, such as `spec.loadBalancerIPs`.
     pub(crate) enabled_field_path: Option<String>,
-    /// The dotted path, in an object of kind `policy_kind`, of the label selector that chooses the Services to
-    /// announce.
+    /// The path of the label selector with which a layer 2 announcement policy chooses its Services, such as
+    /// `spec.serviceSelector`.
     pub(crate) service_selector_path: Option<String>,
     pub(crate) node_selector_path: Option<String>,
-    /// The dotted path, in an object of kind `policy_kind`, of the list of IP address pools to announce.
+    /// The path of the IP address pool list in a layer 2 announcement policy, such as `spec.ipAddressPools`.
     pub(crate) address_pools_path: Option<String>,
     pub(crate) pool_annotations: Vec<String>,
     /// Text that enables layer 2 announcements if a ConfigMap in the namespace of the announcing pods contains it.
@@ -92,8 +92,8 @@ pub(crate) struct L2Announcer {
     /// too.
     pub(crate) load_balancer_classes: Vec<GlobPattern>,
     pub(crate) lease: Option<LeaderElectionLeaseSettings>,
-    /// For each boolean key of `l2_announcement`, the first version of the announcing product for which the key is
-    /// true.
+    /// Layer 2 announcement behaviours, such as `waits_for_network`, each with the first version of the product (such
+    /// as MetalLB) that has it.
     pub(crate) feature_min_versions: Vec<(String, Version)>,
 }
 
@@ -129,7 +129,7 @@ pub(crate) struct GatewayController {
     /// Which fields to copy from a Gateway's parameter objects into the generated objects. Each pair is a source and a
     /// destination, written as `Kind.path`.
     pub(crate) parameter_mappings: Vec<(String, String)>,
-    /// Fields of the parameter objects that change the data plane in a way that the import cannot simulate.
+    /// Paths of the Gateway configuration fields that change its proxies in a way that cannot be simulated.
     pub(crate) unsupported_fields: Vec<String>,
     /// Whether a Gateway's parameters add to those of its class. Otherwise they replace them.
     pub(crate) merges_parameters: bool,
@@ -320,8 +320,9 @@ impl ProductProfile {
 }
 
 impl ProductProfiles {
-    /// Finds the first `[[workload]]` table that matches `app` and for whose network settings `pick` returns a value.
-    /// Returns that value and the profile that contains the table.
+    /// Looks up a network setting, chosen by `pick`, in the product profiles (TOML descriptions of third-party
+    /// software). Returns it from the first rule that matches `app` and has the setting, along with that rule's
+    /// profile.
     pub(crate) fn find_network_setting<'p, T>(
         &'p self,
         app: &App<'_>,

@@ -14,8 +14,8 @@ use crate::world::spec::{EVICTION_WEBHOOK_SCHEMA, OPERATOR_SETTINGS_SCHEMA, REPL
 /// The variables that every `$(...)` expression in a `[[workload]]` table of a profile file may use. The table's
 /// `lookup` can define more.
 const PREDEFINED_EXPRESSION_VARIABLES: [&str; 4] = ["instance", "pod", "config", "classes"];
-/// The keys that a `[[workload]]` table of a profile file may have only if it also has a `replication` or `evictions`
-/// table.
+/// Keys of a `[[workload]]` table in a profile (a TOML description of third-party software) that are valid only
+/// together with a `replication` or `evictions` table.
 const REPLICATION_OR_EVICTION_ONLY_KEYS: [&str; 15] = [
     "group_by",
     "min_members",
@@ -38,16 +38,17 @@ const REPLICATION_OR_EVICTION_ONLY_KEYS: [&str; 15] = [
 /// webhook behaves during a drain.
 #[derive(Clone, Debug)]
 pub(super) struct ReplicationAndOperatorRule {
-    /// Whether the workloads are a replicated application.
+    /// Whether the matched workloads replicate data among their pods, as a database cluster does.
     pub(super) is_replicated: bool,
     /// Workloads with the same value of this label form one installation, such as one database cluster. If `None`, each
     /// workload is a separate installation.
     pub(super) group_by_label: Option<String>,
-    /// The minimum number of pods that the matched workloads must have in total to count as an installation.
+    /// The minimum total pod count for the matched workloads to be recognized as this software.
     pub(super) min_members: u32,
     /// Label patterns that select which of the matched workloads hold data. `None` means all of them.
     pub(super) members: Option<LabelPatterns>,
-    /// Label patterns that select which of the matched workloads vote in a quorum. Defaults to those that hold data.
+    /// Pod label patterns that select the workloads whose pods are voting members of the quorum. If `None`, the
+    /// workloads that hold data vote.
     pub(super) voters: Option<LabelPatterns>,
     /// The labels that the leader's pod gets at run time. A pod with any one of them is the leader.
     pub(super) leader_labels: Vec<LeaderOrFollowerLabel>,
@@ -87,7 +88,8 @@ pub(super) struct StorageProvisioner {
 pub(super) struct ConditionalScenarioSettings {
     pub(super) conditions: Vec<Expression>,
     pub(super) assignments: Vec<ScenarioKeyAssignment>,
-    /// The `replication` keys whose values follow from the software's design. They are not marked as assumptions.
+    /// The `replication` settings, such as `catch_up`, whose values are fixed by the software's design. Unlike the
+    /// others, they are not reported as guesses.
     pub(super) certain_replication_keys: Vec<String>,
     pub(super) unsimulated_feature: Option<UnsimulatedFeatureNote>,
 }
@@ -104,8 +106,8 @@ pub(super) struct ScenarioKeyAssignment {
 pub(super) enum LiteralOrComputedValue {
     /// A validated literal value, formatted as TOML.
     Literal(String),
-    /// A template that computes the value from Kubernetes objects. The table and setting definitions are used to
-    /// validate the result.
+    /// A template with `$(...)` expressions that computes the value from Kubernetes objects. The first two fields are
+    /// the schemas of the scenario table and the setting, against which the result is validated.
     Computed(&'static CatalogEntry, &'static Setting, ExpressionTemplate),
 }
 

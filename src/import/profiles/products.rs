@@ -29,8 +29,8 @@ use crate::world::spec::MAX_DATA_COPIES_OR_VOLUMES;
 struct SoftwareInstallation<'p> {
     profile: &'p ProductProfile,
     rule: &'p ReplicationAndOperatorRule,
-    /// The name of this installation, such as a database cluster's name: the value of the label that groups its
-    /// workloads (`group_by`), or else the name of its only workload.
+    /// The name of this instance of the software, such as a database cluster's name. It is the value of the label that
+    /// its workloads share (`group_by`), or else the name of its only workload.
     instance: String,
     /// The indexes of the installation's workloads among all imported workloads. The first is the main workload.
     workload_indices: Vec<usize>,
@@ -48,7 +48,7 @@ pub(crate) struct DetectedInstallations<'p, 'a> {
     products: Vec<InstallationWithSettings<'p>>,
     /// The indexes of the workloads behind each Service that selects pods by a leader or follower label.
     pub(crate) workloads_by_role_service: BTreeMap<ObjectId<'a>, BTreeSet<usize>>,
-    /// The PodDisruptionBudgets that an operator changes during a drain, so that their present limits do not apply.
+    /// The PodDisruptionBudgets that an operator rewrites during a drain. Their limits in the input are not simulated.
     operator_pdbs: BTreeSet<ObjectId<'a>>,
     pub(crate) warnings: Vec<Message>,
 }
@@ -62,8 +62,8 @@ struct InstallationDetectionInput<'c, 'a> {
 }
 
 impl ProductProfiles {
-    /// Groups the workloads into installations, such as one database cluster. Each workload uses the first matching
-    /// `[[workload]]` table that has `replication` or `evictions` settings.
+    /// Groups the workloads into installations of known software, such as one database cluster. A workload is
+    /// identified by the first profile rule that matches it and has `replication` or `evictions` settings.
     fn group_workloads_into_installations(&self, apps: &[App<'_>]) -> Vec<SoftwareInstallation<'_>> {
         let mut all: Vec<SoftwareInstallation<'_>> = Vec::new();
         let mut groups: BTreeMap<(&str, &str), Vec<usize>> = BTreeMap::new();
@@ -152,8 +152,8 @@ impl SoftwareInstallation<'_> {
         scope
     }
 
-    /// If the installation has several workloads, sets `replication.with` to the other workloads that hold data, and
-    /// `replication.voters` to those that form the quorum.
+    /// For software that consists of several workloads, records which of the others also hold data (`replication.with`)
+    /// and which vote in the quorum (`replication.voters`).
     fn set_data_member_and_voter_workloads(&self, settings: &mut InstallationSettings, apps: &[App<'_>]) {
         let (first, location) = (self.workload_indices[0], apps[self.workload_indices[0]].object.yaml.location());
         let members = self.workloads_with_labels(self.rule.members.as_ref(), apps);
@@ -250,8 +250,8 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
         Some(name)
     }
 
-    /// Records the Services that select pods by a leader or follower label. Of a workload's Services, only the leader's
-    /// is simulated.
+    /// Records the Services that select pods by a leader or follower label. If a workload has both kinds of Service,
+    /// requests are simulated only to the leader.
     fn record_leader_follower_services(
         &mut self,
         installation: &SoftwareInstallation<'_>,
@@ -275,8 +275,8 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
         }
     }
 
-    /// Records the PodDisruptionBudgets that the operator manages, which `operator.pdb` models. If none matches, the
-    /// operator is treated as managing no PDB.
+    /// Records the PodDisruptionBudgets that the installation's operator manages. The `operator.pdb` setting is
+    /// simulated in their place. If the input has no such PDB, the operator is treated as managing none.
     fn record_operator_managed_pdbs(
         &mut self,
         installation: &SoftwareInstallation<'_>,
@@ -368,9 +368,9 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
         }
     }
 
-    /// For each detected workload that serves an eviction webhook, adds the `evictions` settings to its table in
-    /// `webhooks`, and removes the entry in `cluster` that reports the webhook as not simulated. Reports the webhook if
-    /// its configuration is not in the input.
+    /// Adds the `evictions` settings of each recognized eviction webhook to its table in `webhooks`, and removes the
+    /// "not simulated" report for that webhook from `cluster`. If the webhook's server is in the input but its
+    /// ValidatingWebhookConfiguration is not, reports that instead.
     pub(crate) fn add_eviction_webhook_settings(
         &self,
         webhooks: &mut [ScenarioTable],

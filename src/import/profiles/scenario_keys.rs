@@ -10,12 +10,12 @@ use crate::import::output::tables::{Origin, TomlLine, toml_string};
 use crate::import::syntax::tree::Location;
 use crate::world::spec::REPLICATION_SETTINGS_SCHEMA;
 
-/// Prefixes of the operator settings that every workload of an installation gets. The other settings go only to its
-/// main workload.
+/// Prefixes of the operator settings that are copied to every workload of an installation, such as a database cluster.
+/// Other settings are written only to its main workload.
 const ALL_WORKLOADS_OPERATOR_KEY_PREFIXES: [&str; 2] = ["operator.resource", "operator.fields."];
 
-/// The `replication`, `operator` and `evictions` settings of one installation, such as a database cluster, and the
-/// features of it that are not simulated.
+/// The scenario settings (`replication`, `operator` and `evictions`) for one installation of known software, such as a
+/// database cluster, and reports of its features that are not simulated.
 #[derive(Debug, Default)]
 pub(super) struct InstallationSettings {
     lines: Vec<TomlLine>,
@@ -23,8 +23,8 @@ pub(super) struct InstallationSettings {
 }
 
 impl InstallationSettings {
-    /// Collects the settings in `rule` whose conditions are true in `scope`. `workload` is the installation's main
-    /// workload.
+    /// Collects the scenario settings from `rule`, skipping those whose conditions evaluate to false in `scope`.
+    /// `workload` is the main workload of the software, such as a database's StatefulSet.
     pub(super) fn from_settings_whose_conditions_hold(
         profile: &ProductProfile,
         rule: &ReplicationAndOperatorRule,
@@ -67,8 +67,8 @@ impl InstallationSettings {
         settings
     }
 
-    /// Sets each unset replication timing, such as the failover time, to its default. Writing a default out marks it as
-    /// an assumption, which is later tested with worse values.
+    /// Sets each unset replication timing, such as the failover time, to its default. Only values that are written to
+    /// the scenario are listed as guesses, and then simulated again with more pessimistic values.
     fn add_default_replication_timings(&mut self, origin: &Origin) {
         let has_leader = self.setting_value("replication.leader") == Some("true");
         let switches = self.setting_value("replication.switchover").is_some_and(|value| value != "\"never\"");

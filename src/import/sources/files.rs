@@ -49,13 +49,14 @@ impl InputFiles {
         self.kustomize_roles.get(yaml.file_index as usize).unwrap_or(&KustomizeRole::Standalone)
     }
 
-    /// The end of the file that contains a value, unless a closing bracket shows that the file is complete.
+    /// Describes the last line of the file that contains `yaml`, for detecting truncation. `None` if the file ends with
+    /// a closing bracket, as JSON does, and so is known to be complete.
     pub(crate) fn end_of_block_yaml_file(&self, yaml: YamlRef<'_>) -> Option<BlockYamlFileEnd> {
         self.block_yaml_ends.get(&yaml.file_index).copied()
     }
 }
 
-/// A YAML or JSON file in a directory that contributes nothing to the scenario.
+/// A YAML or JSON file that was found in an input directory but not imported, with the reason.
 #[derive(Clone, Debug)]
 pub(crate) struct SkippedFile {
     pub(crate) name: String,

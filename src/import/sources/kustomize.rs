@@ -1,5 +1,5 @@
-//! The role that kustomizations give to the other input files. Kustomizations are not built: this module only
-//! prevents their patches and overlays from being mistaken for complete or conflicting objects.
+//! Determines which input files are patches or overlay files of a kustomization, so that they are not mistaken for
+//! complete or conflicting objects. This module does not run `kustomize build`.
 
 use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
@@ -72,7 +72,8 @@ impl Kustomization {
         self.file.parent().unwrap_or(Path::new(""))
     }
 
-    /// Whether `kustomize build` would produce anything other than local files that are in `files_already_read`.
+    /// Whether the kustomization changes or generates objects, or lists a resource that is outside its directory or not
+    /// in `files_already_read`.
     fn needs_kustomize_build(&self, files_already_read: &BTreeSet<&Path>) -> bool {
         let is_local =
             |resource: &PathBuf| resource.starts_with(self.folder()) && files_already_read.contains(resource.as_path());
@@ -85,8 +86,8 @@ impl Kustomization {
 pub(crate) enum KustomizeRole {
     /// The file is not part of any kustomization that still needs `kustomize build`.
     Standalone,
-    /// The input file is in the directory of a kustomization that was not built, which may rename or change its
-    /// objects.
+    /// The input file is below a kustomization that has not been rendered. `kustomize build` may rename or change the
+    /// file's objects.
     Overlaid {
         /// The innermost of the file's parent directories that has a kustomization which still needs a build.
         folder: PathBuf,

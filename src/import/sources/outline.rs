@@ -6,8 +6,8 @@ use crate::config::{InputLocation, Key, Table, Value, ValueKind};
 use crate::import::syntax::tree::{YamlNode, YamlValue};
 
 impl InputFiles {
-    /// Returns all Kubernetes objects as one table, each at the path `KIND.NAME`. Scalars become strings, and null
-    /// fields are omitted. The key `KIND` is repeated for each object of that kind.
+    /// Returns all Kubernetes objects as one TOML table, with a separate `KIND.NAME` entry for each, so a `KIND` key
+    /// can occur several times. Scalars become strings, and null fields are omitted.
     pub(crate) fn objects_as_toml_table(&self) -> Table {
         let entry = |object: &YamlNode| {
             let [kind, name] = ["kind", "metadata.name"].map(|path| object.root().text_at(path).unwrap_or_default());

@@ -112,8 +112,8 @@ impl<'de> DeserializeSeed<'de> for JsonTreeVisitor<'_, '_> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(mut self, from: D) -> Result<(), D::Error> {
-        // Record the line first, because the parser reads past the line break after a number. A value therefore gets
-        // the line of the colon before it.
+        // Record the line number before parsing the value, because the parser reads past the line break after a number.
+        // A value in a mapping is thus located on the line of its colon.
         self.line = self.position.line.get();
         from.deserialize_any(self)
     }

@@ -23,7 +23,8 @@ pub(crate) struct ParsedFile {
 
 #[derive(Debug)]
 pub(crate) enum FileParseFailure {
-    /// The file is a template. `location` is `FILE:LINE:COLUMN` of the first action that is not valid YAML.
+    /// The file is an unrendered template. `location` is `FILE:LINE:COLUMN` of the first `{{ }}` that is not valid
+    /// YAML.
     UnrenderedTemplate { location: String },
     /// The file is damaged or exceeds a limit.
     Invalid(Message),

@@ -3,7 +3,7 @@
 use super::tree::YamlRef;
 use crate::config::Resource;
 
-/// The cap on an amount, in millicores or MiB. Larger quantities are valid, but no node satisfies them either.
+/// Parsed CPU (millicores) and memory (MiB) quantities are clamped to this value, which exceeds any real node.
 const MAX_MILLICORES_OR_MIB: u64 = 1 << 30;
 
 pub(crate) fn parse_millicores(text: &str) -> Option<u32> {

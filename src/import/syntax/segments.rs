@@ -169,7 +169,7 @@ fn is_log_message(line: &str) -> bool {
     if !line.starts_with(char::is_alphabetic) || line.split_whitespace().count() < MIN_WORDS_IN_LOG_MESSAGE {
         return false;
     }
-    // A YAML key is a single word before a colon. Any other line is a log message, as is one with the key `Warning`.
+    // Treat the line as a log message unless it looks like `key: value` with a one-word key other than `Warning`.
     line.split_once(':').is_none_or(|(key, _)| key.trim_end().contains(' ') || key.eq_ignore_ascii_case("warning"))
 }
 

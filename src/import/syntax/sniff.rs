@@ -2,8 +2,8 @@
 
 use crate::config::utf16;
 
-/// Whether the input starts like YAML or JSON rather than TOML. Unless a bracket or dash decides, the test is whether a
-/// colon or an equals sign comes first outside comments.
+/// Whether the input looks like YAML or JSON (manifests) rather than TOML (a scenario). A leading bracket or dash
+/// decides first. Otherwise it is YAML if a `:` comes before any `=`, ignoring comment lines.
 pub fn is_manifests(bytes: &[u8]) -> bool {
     let text = utf16(bytes).unwrap_or_else(|| String::from_utf8_lossy(bytes).into_owned());
     let text = text.trim_start_matches('\u{feff}');
@@ -28,8 +28,8 @@ pub fn is_manifests(bytes: &[u8]) -> bool {
     false
 }
 
-/// Whether the bytes contain both a type field such as `apiVersion` and a `metadata` field. A stream without these two
-/// fields in its first megabytes is unlikely to contain Kubernetes objects.
+/// Whether the bytes contain both a type field such as `apiVersion` and a `metadata` field, or look like Terraform's
+/// JSON output. A stream that fails this test in its first megabytes is unlikely to be usable input.
 pub fn names_a_kind(bytes: &[u8]) -> bool {
     const TYPE_FIELD_BYTE_PATTERNS: [&[u8]; 4] = [b"apiVersion", b"\"kind\"", b"a\0p\0i\0V\0", b"\"Items\""];
     const METADATA_FIELD_BYTE_PATTERNS: [&[u8]; 3] = [b"metadata", b"m\0e\0t\0a\0d\0", b"\"ObjectMeta\""];

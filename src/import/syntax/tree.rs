@@ -55,7 +55,7 @@ impl YamlNode {
         YamlNode { line, value: YamlValue::Scalar { text: text.into(), quoted: true } }
     }
 
-    /// Refers to a tree whose file is irrelevant, so that paths can be looked up in it.
+    /// Wraps the node in a `YamlRef`, so that paths can be looked up in it. The file index is a placeholder (0).
     pub(crate) fn root(&self) -> YamlRef<'_> {
         YamlRef { file_index: 0, node: self }
     }

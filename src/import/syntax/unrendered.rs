@@ -84,8 +84,8 @@ pub(crate) fn gitops_resource_warning(document: &YamlNode, place: &str) -> Optio
             "Argo CD Application",
             "render the objects with `argocd app manifests NAME`, or read the live cluster with --context",
         ),
-        // Warn only about an installer resource without a `uid`. A resource with one comes from a live cluster, where
-        // it has already deployed its objects or never will.
+        // Warn only if the resource has no `uid`. With a `uid` it comes from a live cluster, where the chart or
+        // template has either been deployed already or never will be.
         (group, kind)
             if is_chart_or_template_installer(group, kind) && document.child("metadata")?.child("uid").is_none() =>
         {
@@ -100,7 +100,8 @@ pub(crate) fn gitops_resource_warning(document: &YamlNode, place: &str) -> Optio
     ))
 }
 
-/// Whether a kind deploys objects from a template, chart or repository, other than those of Flux and Argo CD.
+/// Whether the kind deploys other objects from a template, chart or repository, as an OpenShift Template does. Flux and
+/// Argo CD kinds are handled separately.
 pub(crate) fn is_chart_or_template_installer(group: &str, kind: &str) -> bool {
     matches!(
         (group, kind),
@@ -113,9 +114,9 @@ pub(crate) fn is_chart_or_template_installer(group: &str, kind: &str) -> bool {
     )
 }
 
-/// Whether a template action explains a syntax error in the line that starts at byte `line_start`.
+/// Whether the YAML syntax error in the line at byte `line_start` is caused by an unrendered `{{ }}` template.
 ///
-/// Braces elsewhere prove nothing: rendered manifests contain braces in alert rules and other embedded files.
+/// Braces elsewhere in the file are not enough: rendered manifests contain them in alert rules and embedded files.
 pub(crate) fn template_explains_syntax_error(text: &str, line_start: usize) -> bool {
     let line = text[line_start..].lines().next().unwrap_or_default();
     // Also look at the previous line: if a `{{ }}` action is on a line of its own, the YAML parser fails only at the

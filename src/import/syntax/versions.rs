@@ -2,8 +2,8 @@
 
 use crate::base::Version;
 
-/// The version that the upgrade starts from if the input has none. It does not follow new releases, so that the result
-/// for such input stays comparable. Estimate: a version that was widely used in 2026.
+/// The Kubernetes version that the upgrade starts from if the input names none. It is fixed, so that results stay
+/// comparable across rollproof releases. Estimate: a version that was widely used in 2026.
 pub(crate) const DEFAULT_START_VERSION: Version = Version::new(1, 35, 0);
 
 /// Parses a version, ignoring any suffix. Also returns whether the text has a patch number.

@@ -9,23 +9,24 @@ use granit_parser::{ErrorKind, Event, Options, Parser, ScalarStyle, ScanError, S
 use super::tree::{YamlNode, YamlValue};
 use crate::base::Collect;
 
-/// The maximum nesting depth of a document: three times that of the deepest real file.
+/// The maximum nesting depth of a YAML or JSON document: three times the greatest depth seen in real manifests.
 pub const MAX_DEPTH: usize = 100;
-/// The maximum number of values that the YAML aliases of one file may copy. A real file copies a few hundred.
+/// The maximum number of values that expanding the YAML aliases of one file may copy. Real manifests need a few
+/// hundred.
 pub const MAX_ALIAS_COPIES: usize = 1_000_000;
-/// Bytes of memory that aliases may copy for each byte of text (estimate). A ratio also bounds the total over many
-/// small files.
+/// Limits YAML alias expansion to this many copied bytes per byte of input (estimate). Unlike a fixed limit per file, a
+/// ratio also bounds the total over many small files.
 const ALIAS_COPY_BYTES_PER_INPUT_BYTE: usize = 200;
 /// The number of bytes that YAML aliases may always copy, however short the text is (estimate).
 const MIN_ALIAS_COPY_BUDGET_BYTES: usize = 256 << 10;
 /// The upper limit on bytes that YAML aliases may copy, however long the text is (estimate).
 const MAX_ALIAS_COPY_BYTES: usize = 128 << 20;
-/// The most bytes of YAML to parse again while skipping comments that have no space before the `#`. Parsing that much
-/// takes a few seconds (estimate).
+/// The YAML parser rejects a comment without a space before its `#`, so the text is parsed again after each one is
+/// removed. This limits the total bytes parsed in those retries, to a few seconds' work (estimate).
 const MAX_REPARSED_YAML_BYTES: usize = 128 << 20;
 
-/// The maximum number of entries in one list or mapping, not counting objects in a list. Real manifests have a few
-/// hundred.
+/// The maximum number of entries in one YAML mapping or list of scalars. Real manifests have a few hundred. A list of
+/// mappings, such as the `items` of a `List`, may be longer.
 pub const MAX_WIDTH: usize = 100_000;
 
 /// The maximum number of documents in the input. A cluster of 5,000 nodes can have 150,000 pods.

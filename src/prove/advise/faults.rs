@@ -1,7 +1,8 @@
 //! Searches for changes that let an upgrade tolerate one injected fault (`advise --faults 1`).
 //!
-//! A full search over seeds and faults first finds the harm that a better upgrade plan could avoid. Each candidate fix
-//! is then tested by injecting only the fault kinds that caused this harm. Another full search confirms the result.
+//! It first injects every kind of fault, one per run, to find the outages and lost requests that a better upgrade plan
+//! could avoid. Each candidate fix is then tested only against the fault kinds that caused them. Finally, all fault
+//! kinds are injected again to confirm the result.
 
 use serde::Serialize;
 
@@ -17,35 +18,37 @@ use crate::prove::runs::batch::SearchFailure;
 use crate::scenario::Scenario;
 use crate::sim::outcome::Verdict;
 
-/// How often the search over seeds and faults is repeated after applying fixes. Each repeat can reveal harm that the
-/// problems just fixed had hidden.
+/// The maximum number of rounds of fixing the problems that injected faults cause and then injecting faults again. Each
+/// round can reveal problems that the ones just fixed had hidden.
 const MAX_FOLLOW_UP_FAULT_SEARCHES: usize = 4;
 
 /// How the scenario with the advised changes fares when one fault is injected per run.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct SingleFaultResults {
-    /// The verdict of the search over seeds and faults, with all advised changes.
+    /// Whether the upgrade, with all advised changes applied, passes when one fault is injected per run.
     pub verdict: Verdict,
-    /// The number of runs in the search over seeds and faults, with all advised changes.
+    /// The number of simulation runs that tested the advised changes against single injected faults.
     pub runs: u64,
-    /// The flaws (avoidable harm from faults) that remain once the problems without faults are fixed.
+    /// The avoidable harm that injected faults cause when only the fixes for fault-free upgrades are applied.
     pub flaws_before: Vec<StoredRisk>,
-    /// The flaws (avoidable harm from faults) that remain with all advised changes.
+    /// The harm from injected faults that remains with all advised changes, although a better upgrade plan could avoid
+    /// it.
     pub flaws: Vec<StoredRisk>,
-    /// The residual risks (unavoidable harm from faults) that remain with all advised changes.
+    /// The harm from injected faults that remains with all advised changes, and that no upgrade plan could avoid.
     pub residual_risks: Vec<StoredRisk>,
 }
 
 pub(super) struct ResultsAfterFixingFaultHarm {
     pub(super) results: SingleFaultResults,
-    /// The problems behind the remaining flaws (avoidable harm from faults).
+    /// The diagnosed problems, such as a workload's outage, that injected faults still cause after the fixes, and that
+    /// a better upgrade plan could avoid.
     problems: Vec<Problem>,
 }
 
 impl FixSearch<'_, '_> {
-    /// Extends the changes in `state` until the upgrade tolerates one injected fault, as far as possible. `state` must
-    /// already pass without faults.
+    /// Adds fixes to `state` until the upgrade survives any one injected fault, no fix helps, or time or retries run
+    /// out. The upgrade in `state` must already pass when no fault is injected.
     pub(super) fn fix_avoidable_fault_harm(
         &mut self,
         state: &mut TestedScenarioChanges,
@@ -94,7 +97,8 @@ impl FixSearch<'_, '_> {
         flaws::search_faults_for_flaws_only(&state.scenario, options, self.runner.exec_options())
     }
 
-    /// Injects the fault kinds that fixes must tolerate into `scenario`, and returns the problems that they cause.
+    /// Simulates `scenario` with injected faults of the kinds in `self.fault_kinds`, and returns the avoidable problems
+    /// that they cause. Empty if that list is empty.
     pub(super) fn problems_under_faults(&self, scenario: &Scenario) -> Result<Vec<Problem>, SearchFailure> {
         if self.fault_kinds.is_empty() {
             return Ok(Vec::new());

@@ -8,7 +8,8 @@ use crate::prove::remedies::change::TUNABLE_WORKLOAD_SETTINGS;
 use crate::scenario::{self, Scenario};
 
 impl AdviseOptions {
-    /// One error message for each path in `keep` that the scenario does not have. A typo would let a change through.
+    /// Returns an error message for each `--keep` path that names no setting in the scenario. A misspelled path would
+    /// otherwise protect nothing, so the setting could be changed without warning.
     pub fn unknown(&self, scenario: &Scenario) -> Vec<String> {
         if self.keep.is_empty() {
             return Vec::new();
@@ -37,7 +38,8 @@ fn is_key_within_table(key_path: &str, table_path: &str) -> bool {
     key_path.strip_prefix(table_path).is_some_and(|rest| rest.starts_with('.'))
 }
 
-/// The full path of every key in a scenario, and of the keys that advice can add to a workload.
+/// Returns the dotted path of every key in a scenario's TOML, such as `app.web.replicas`. Also includes the workload
+/// keys that are absent but that a suggested fix can add.
 fn all_key_paths(root: &Table) -> Vec<String> {
     let mut all = Vec::new();
     let mut open = vec![(String::new(), root)];

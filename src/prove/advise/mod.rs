@@ -1,8 +1,8 @@
-//! Advice: changes that an experienced operator would make, tested by simulation.
+//! Suggests changes that make an upgrade safe, such as more replicas or a preStop hook, and tests them by simulation.
 //!
-//! Candidates come from the remedy for each problem's cause. They must also work when pods take 60 s to start, and must
-//! not trade one violation for another. The final set is confirmed on many seeds. For a problem that no change removes,
-//! the advice names the obstacle.
+//! Each problem's root cause determines which fixes are tried. A fix must also work when pods take 60 s to start, and
+//! must not cause another violation. The final set of fixes is confirmed on many seeds. If no change removes a problem,
+//! the result says why.
 
 mod faults;
 mod keep_paths;
@@ -42,10 +42,12 @@ pub struct AdviseOptions {
     pub seeds: u64,
     /// Scenario paths that must not change, such as `app.web.replicas` or `strategy`.
     pub keep: Vec<String>,
-    /// The limit on simulation events for confirming the advised changes; fewer seeds are used to stay within it. In a
-    /// cluster with many simulated clients, each event is slower and counts as several. `None` means no limit.
+    /// A budget of simulation events for the runs that confirm the advised changes; fewer seeds are run to stay within
+    /// it. `None` means no limit. Events count several times in a cluster with many simulated clients, where they are
+    /// slower.
     pub events: Option<u64>,
-    /// If above 0, the advised changes must also let the upgrade tolerate one fault, as in `rollproof prove`.
+    /// If above 0, the advised changes must also keep the upgrade safe when one fault, such as a node failure, is
+    /// injected.
     pub faults: u32,
 }
 
@@ -55,23 +57,28 @@ impl Default for AdviseOptions {
     }
 }
 
-/// The most simulation events of a run for which [`quick_advice`] can suggest a fix in about a second.
+/// A run counts as short if it has at most this many simulation events. For a scenario with such runs, [`quick_advice`]
+/// can suggest a fix in about a second.
 pub const SHORT_RUN: u64 = 150_000;
-/// The most seeds on which the search for fixes starts. It uses fewer if a run has more than [`SHORT_RUN`] events.
+/// The maximum number of random seeds on which candidate fixes are first compared. Fewer seeds are used if a run is
+/// slow, which means that it has more than [`SHORT_RUN`] simulation events.
 const MAX_INITIAL_ADVICE_SEEDS: u64 = 4;
 /// The fewest seeds on which the advised changes are confirmed, however long a run takes.
 const MIN_FIX_CONFIRMATION_SEEDS: u64 = 8;
-/// One in this many of the seeds that confirm the advice is also run with slow pod start-ups.
+/// While the advised changes are confirmed, one in every this many seeds is run a second time with pods that start
+/// slowly.
 const SEEDS_PER_SLOW_POD_START_RUN: usize = 4;
-/// The number of seeds that run between two checks for new problems while the advice is confirmed.
+/// The advised changes are confirmed on batches of this many seeds. After each batch, the results are checked for new
+/// problems.
 const SEEDS_PER_FIX_CONFIRMATION_BATCH: usize = 16;
-/// How often the search for fixes is repeated because the fixes failed on a seed that was meant to confirm them.
+/// The maximum number of times that the search for fixes resumes because its fixes failed when tested on new seeds.
 const MAX_FIX_SEARCH_RETRIES: usize = 3;
-/// The most failing seeds that are added to the search for fixes after each failed attempt to confirm the fixes.
+/// When the fixes fail on new seeds, at most this many of those seeds are added to the ones on which fixes are
+/// searched.
 const MAX_SEEDS_ADDED_PER_FIX_SEARCH_RETRY: usize = 2;
 
-/// Searches for changes with which the scenario holds. Once [`ExecOptions::over`] is true, it returns the best result
-/// that it has simulated so far.
+/// Searches for changes that make the scenario's upgrade pass. If the time budget runs out ([`ExecOptions::over`]), it
+/// returns the best result that it has simulated so far.
 ///
 /// # Errors
 /// If the unchanged scenario cannot be simulated, or the search is interrupted.
@@ -107,8 +114,8 @@ pub fn advise(
     if let Some(fault_fixes) = fault_fixes {
         search.add_single_fault_proof_results(&mut advice, scenario, &state, fault_fixes);
     }
-    // Measure the effect of each change only if runs are short and no change is for fault tolerance. The measurement
-    // uses fault-free runs, in which such a change would look useless.
+    // Show each change's benefit by simulating the scenario without it. Skip this if runs are slow, or if some changes
+    // protect against faults: these simulations inject no faults, so such a change would look useless.
     if search.trial_runner.run_cost_in_simulation_events() <= SHORT_RUN && !had_flaws {
         search.simulate_omitting_each_advised_change(&state, &mut advice.changes)?;
     }
@@ -123,8 +130,8 @@ pub fn advise(
     Ok(advice)
 }
 
-/// Searches for scenario changes that make the upgrade safe, like [`advise`], but on one seed and without testing worse
-/// values for assumed settings. `None` if the scenario already passes on that seed.
+/// A faster [`advise`]: searches for scenario changes that make the upgrade safe on one seed only. It does not check
+/// whether they still work if the settings guessed at import are wrong. `None` if that seed already passes.
 ///
 /// # Errors
 /// As [`advise`].
@@ -161,8 +168,8 @@ impl FixSearch<'_, '_> {
                 return Ok((state, confirmed));
             }
             resumptions += 1;
-            // If there are few seeds, also fix the workloads that are configured like a failing one. Otherwise the
-            // search would use up all seeds to find failing workloads, and leave none to confirm the fixes.
+            // If runs are slow and there are few seeds, apply each fix to all workloads with the same configuration.
+            // Finding each failing workload by simulation would use up the seeds that are needed to confirm the fixes.
             self.fixes_similar_workloads |= all_seeds.len() <= 2 * SEEDS_PER_FIX_CONFIRMATION_BATCH
                 && self.trial_runner.run_cost_in_simulation_events() > SHORT_RUN / MAX_INITIAL_ADVICE_SEEDS;
             self.seeds.extend(new_seeds);
@@ -179,8 +186,8 @@ impl FixSearch<'_, '_> {
         unchanged: &TestedScenarioChanges,
         state: TestedScenarioChanges,
     ) -> Result<TestedScenarioChanges, SearchFailure> {
-        // If the unchanged scenario blocks the upgrade, it hides all later problems. New problems then do not count as
-        // regressions.
+        // If the upgrade is blocked without the fixes, its later problems could never show. So problems that first
+        // appear with the fixes do not count as regressions.
         let was_blocked = unchanged.normal_start.problems.values().any(|problem| problem.severity == Severity::Blocks);
         let is_no_worse = |state: &TestedScenarioChanges| {
             let is_serious =
@@ -231,8 +238,9 @@ impl FixSearch<'_, '_> {
         Ok((confirmed, Vec::new()))
     }
 
-    /// Simulates the advice without each of its changes, and stores the results in each change's `without` field. To
-    /// save runs, one scenario key is omitted for all workloads at once.
+    /// Measures the benefit of each advised change: simulates the scenario with all changes but that one, and stores
+    /// the results in its `without` field. To save runs, a setting such as `replicas` is left out for all workloads at
+    /// once.
     fn simulate_omitting_each_advised_change(
         &self,
         state: &TestedScenarioChanges,
@@ -257,8 +265,8 @@ impl FixSearch<'_, '_> {
         Ok(())
     }
 
-    /// The workloads that would still drop requests with worse assumptions about SIGTERM handling and keep-alive
-    /// clients. Only their own code can prevent that.
+    /// Returns the workloads that would still drop requests with all fixes applied, if they exited at once on SIGTERM
+    /// or their clients used keep-alive connections. Only a graceful shutdown in their own code can prevent that.
     fn workloads_needing_code_changes(&self, state: &TestedScenarioChanges) -> Result<Vec<ObjectName>, SearchFailure> {
         let changed = self.trial_runner.scenario_with_steps(&state.steps).filter(|_| !self.is_out_of_time());
         let topics = [AssumedValueKind::Sigterm, AssumedValueKind::KeepAlive];

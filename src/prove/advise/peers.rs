@@ -21,7 +21,8 @@ pub(super) struct ProblemInferredFromSimilarWorkload {
     pub(super) observed_in: AppId,
 }
 
-/// The problems of the workloads that have none among `observed`, but are configured like a workload that has one.
+/// For each workload without a problem in `observed`, presumes that it has the outage or request errors that were
+/// observed in a workload with the same configuration. Returns these presumed problems.
 pub(super) fn infer_problems_from_similar_workloads(
     index: &ScenarioIndex<'_>,
     observed: &BTreeMap<ProblemSubject, Problem>,

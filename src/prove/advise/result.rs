@@ -21,7 +21,7 @@ use crate::sim::{MODEL_VERSION, Outcome};
 pub struct SeedResults {
     /// The number of seeds that were simulated.
     pub seeds: u64,
-    /// The number of seeds on which the scenario does not hold.
+    /// The number of seeds on which the upgrade does not pass.
     pub failing: u64,
     /// Requests lost, summed over all seeds.
     pub lost: u64,
@@ -29,7 +29,7 @@ pub struct SeedResults {
     pub exposed_s: f64,
     /// The longest upgrade on any seed, in seconds.
     pub seconds: f64,
-    /// The most node-hours above the cluster's normal size on any seed.
+    /// The highest use of extra nodes, such as surge nodes, in any one seed's run, in node-hours.
     pub extra_node_hours: f64,
 }
 
@@ -70,8 +70,9 @@ pub struct AdvisedChange {
     pub cost: &'static str,
     /// The Kubernetes manifest field that corresponds to the changed scenario key. Empty if there is none.
     pub field: &'static str,
-    /// The workload's results with all advised changes except this one. They come from the runs with slow pod start-ups
-    /// if more of those fail. `seeds` is 0 if this was not simulated, as for large clusters.
+    /// The workload's simulation results when this change is left out and all other advised changes are applied. If
+    /// more seeds fail with slowly starting pods, those results are used. `seeds` is 0 if not simulated, as for large
+    /// clusters.
     pub without: SeedResults,
 }
 
@@ -167,8 +168,8 @@ impl Advice {
     }
 }
 
-/// The failing seeds, lost requests and time at risk of one workload or invariant under the changes in `state`. They
-/// come from the runs with slow pod start-ups if more of those fail.
+/// Returns the failing seed count, lost requests and time at risk of one workload or invariant, with the fixes in
+/// `state` applied. Uses the runs with slowly starting pods if more of those fail than of the normal runs.
 pub(super) fn seed_results_for_problem_subject(subject: &ProblemSubject, state: &TestedScenarioChanges) -> SeedResults {
     let of = |tried: &MultiSeedResults| {
         let evidence = tried.problems.get(subject).map(|problem| &problem.evidence);
@@ -201,8 +202,8 @@ fn finding_for_all_seeds(index: &ScenarioIndex<'_>, original_scenario: &Scenario
 }
 
 impl FixSearch<'_, '_> {
-    /// Builds the advice from the results before the changes (`unchanged`) and after them (`state`, `confirmed`). The
-    /// caller adds the caveats, the results with faults and the effect of each single change.
+    /// Builds the `Advice` from the simulation results without the fixes (`unchanged`) and with them (`state`,
+    /// `confirmed`). The caller fills in `caveats`, `with_faults` and each change's `without` field.
     pub(super) fn build_advice(
         &self,
         original_scenario: &Scenario,

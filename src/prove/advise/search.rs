@@ -23,8 +23,8 @@ use crate::world::ids::AppId;
 /// The most rounds of applying candidate fixes. Each round uncovers problems that the fixed ones had hidden.
 const MAX_FIX_SEARCH_ROUNDS: usize = 12;
 const MAX_TRIED_VALUES_PER_KEY: usize = 3;
-/// A change is judged to help only if, without it, the time at risk of dropping requests rises by more than 50% plus
-/// this margin. An estimate of the noise between two runs that differ in unrelated settings.
+/// A fix counts as helpful only if removing it raises the time at risk of dropping requests by more than 50% plus this
+/// margin. The margin is an estimate of the random variation between two similar runs.
 const TIME_AT_RISK_NOISE_MARGIN: Span = Span::millis(100);
 
 /// A candidate set of scenario changes, with the results of simulating it.
@@ -34,9 +34,10 @@ pub(super) struct TestedScenarioChanges {
     /// The workloads that block node drains and that no change fixes. Their pods are made evictable in the simulation,
     /// so that the other fixes can be tested.
     pub(super) unfixed_drain_blockers: BTreeMap<AppId, Problem>,
-    /// The scenario with `steps` applied and without the `unfixed_drain_blockers`.
+    /// The scenario with the fixes in `steps` applied, and with the pods of `unfixed_drain_blockers` made evictable.
     pub(super) scenario: Scenario,
-    /// `scenario` with slow pod start-ups, if any workload is to be tested that way.
+    /// A pessimistic copy of `scenario`, in which pods start slowly or exit at once on SIGTERM. `None` if it would not
+    /// differ.
     pub(super) slow_start_scenario: Option<Scenario>,
     pub(super) normal_start: MultiSeedResults,
     pub(super) slow_start: MultiSeedResults,
@@ -82,11 +83,13 @@ pub(super) struct FixSearch<'p, 'w> {
     /// The seeds on which candidate fixes are compared. Seeds are only ever appended.
     pub(super) seeds: Vec<u64>,
     cached_results: RefCell<BTreeMap<CandidateFixCacheKey, ResultsByStartUp>>,
-    /// Whether a standard-practice fix for one workload is also applied to the workloads with the same configuration.
+    /// Whether a best-practice fix for one workload, such as a preStop hook, also goes to all workloads configured like
+    /// it.
     pub(super) fixes_similar_workloads: bool,
     /// For each workload that was fixed only because it is configured like a failing one, that failing workload.
     pub(super) similar_workloads: BTreeMap<ProblemSubject, AppId>,
-    /// The TOML values that candidate fixes have already tried, by scenario key.
+    /// For each setting's path, such as `app.web.pre_stop`, the values that the search has already tried as a fix, as
+    /// TOML.
     tried_values: BTreeMap<String, Vec<String>>,
     pub(super) original_problems: BTreeMap<ProblemSubject, Problem>,
     /// For each workload or invariant whose suggested fix was abandoned, the reason to show to the user.
@@ -122,7 +125,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         self.runner.is_out_of_time_callback()()
     }
 
-    /// Simulates the unchanged scenario. Unlike for a candidate fix, a failure to run is an error.
+    /// Simulates the scenario without any fixes. Returns an error if its cluster never becomes healthy.
     pub(super) fn simulate_original_scenario(&self) -> Result<TestedScenarioChanges, SearchFailure> {
         self.simulate_candidate(self.index.scenario.clone(), Vec::new(), BTreeMap::new())
     }
@@ -174,7 +177,8 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         })
     }
 
-    /// Simulates a candidate fix on each seed of the search for which it has no cached result yet.
+    /// Returns a candidate fix's results on all of `self.seeds`. Simulates only the seeds whose results are not cached
+    /// yet.
     fn simulate_missing_seeds(
         &self,
         candidate: CandidateFixCacheKey,
@@ -282,7 +286,8 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         self.add_acceptable_fixes_by_bisection(base, &added, &|_| true, why).map(Some)
     }
 
-    /// The standard fixes for the workloads that are configured like one with a problem.
+    /// Returns best-practice fixes for workloads that showed no problem, but have the same configuration as one that
+    /// did.
     fn steps_for_similar_workloads(
         &mut self,
         index: &ScenarioIndex<'_>,
@@ -309,7 +314,8 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         steps
     }
 
-    /// The first set of changes in `remedy` that `--keep` allows and that has not been tried yet.
+    /// Returns the first fix in `remedy` that has not been tried yet, leaving out changes to settings that the user has
+    /// protected with `--keep`.
     fn next_untried_fix_step(&self, subject: &ProblemSubject, remedy: Remedy) -> Option<ScenarioFixStep> {
         if self.withdrawal_reasons.contains_key(subject) {
             return None;

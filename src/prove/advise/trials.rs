@@ -96,8 +96,8 @@ pub(super) struct ScenarioSeeds<'a> {
     pub(super) seeds: &'a [u64],
 }
 
-/// Events are slower in a cluster with many groups of simulated clients. So each event counts once more toward a run's
-/// cost for every this many groups. An estimate from the `clusters` benchmark.
+/// Simulation events take longer when there are many groups of simulated clients. A run's cost is therefore its event
+/// count times `1 + groups / N`, where N is this value. An estimate from the `clusters` benchmark.
 const CLIENT_GROUPS_TO_DOUBLE_EVENT_COST: u64 = 16;
 
 pub(super) struct CandidateFixRunner<'p, 'w> {
@@ -113,14 +113,14 @@ impl<'p, 'w> CandidateFixRunner<'p, 'w> {
         CandidateFixRunner { scenario, scenario_toml, runner, max_events_per_run: Cell::new(1) }
     }
 
-    /// The number of simulation events in the longest run so far, scaled up for clusters whose events are slower. It
-    /// measures a run's cost and, unlike wall-clock time, is the same on every machine.
+    /// Estimates the cost of one run: the highest event count of any run so far, multiplied by a factor that grows with
+    /// the number of simulated client groups. Unlike wall-clock time, it is the same on every machine.
     pub(super) fn run_cost_in_simulation_events(&self) -> u64 {
         let weight = 1 + self.scenario.spec.groups.len() as u64 / CLIENT_GROUPS_TO_DOUBLE_EVENT_COST;
         self.max_events_per_run.get().saturating_mul(weight)
     }
 
-    /// `None` if the changes make the scenario invalid.
+    /// Returns a copy of the scenario with the fixes in `steps` applied, or `None` if they make it invalid.
     pub(super) fn scenario_with_steps(&self, steps: &[ScenarioFixStep]) -> Option<Scenario> {
         let sets = effective_changes(steps).into_iter().map(SettingChange::set_argument).collect_vec();
         if sets.is_empty() {
@@ -133,7 +133,8 @@ impl<'p, 'w> CandidateFixRunner<'p, 'w> {
         Ok(self.run_both_start_ups(ScenarioSeeds { scenario, seeds }, None, &|| false)?.normal_start)
     }
 
-    /// Simulates both sets of seeds in one parallel batch. Starts no run once `is_out_of_time` is true.
+    /// Simulates the scenario with normal pod start-up times and, if given, the one with slow start-ups, in one
+    /// parallel batch. Starts no further run once `is_out_of_time` returns true.
     pub(super) fn run_both_start_ups(
         &self,
         normal_start: ScenarioSeeds<'_>,

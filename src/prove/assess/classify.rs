@@ -1,8 +1,8 @@
-//! Classifies the harm in a run with faults by comparing it with control runs (same faults, no upgrade).
+//! Classifies the harm in a run with faults by comparing it with runs that have the same faults but no upgrade.
 //!
-//! Harm is *ordinary* if a control run does as much. It is a *residual risk* (unavoidable) if a control run does as
-//! much once the upgrade's leader failovers and API reconnections are added. Otherwise it is a *flaw* (avoidable). Each
-//! workload is compared on its time at risk of dropping requests and on its longest total outage.
+//! Harm is *ordinary* if such a run does as much. It is a *residual risk* (unavoidable) if such a run does as much once
+//! the upgrade's leader failovers and API reconnections are added. Otherwise it is a *flaw* (avoidable). Each workload
+//! is compared on its time at risk of dropping requests and on its longest total outage.
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
@@ -23,28 +23,29 @@ use crate::sim::outcome::{LIMIT, Verdict};
 use crate::sim::{Outcome, RunError};
 use crate::world::ids::AppId;
 
-/// The upgrade's leader failovers and API reconnections are replayed in at most this many control runs (same faults, no
-/// upgrade), chosen for doing the most harm.
+/// The most runs without an upgrade that are repeated with the upgrade's leader failovers and API reconnections added,
+/// to see whether those explain the harm. The most harmful runs are chosen.
 const MAX_REPLAYED_CONTROL_RUNS: usize = 3;
 
 pub(crate) fn scenario_limits_time_at_risk(scenario: &Scenario, fault_count: u32) -> bool {
     explicitly_limited_invariants(scenario, fault_count).contains(laws::NO_EXPOSURE)
 }
 
-/// Compares failing runs with control runs (same faults, no upgrade), for one scenario and one number of faults.
+/// Compares failing runs with runs that have the same faults but no upgrade, for one scenario and one number of faults.
 pub(crate) struct HarmClassifier {
     control_runs: ControlRuns,
     objective: Objective,
     /// The invariants for which `[objective.faults.N]` sets a limit. Violating one fails the plan even if the same
     /// faults also violate it without an upgrade.
     explicitly_limited_invariants: BTreeSet<&'static str>,
-    /// The workloads whose findings the scenario accepts, each with the accepted severity.
+    /// The problems that the user tolerates (`--accept`): each is a workload and a severity (outage or request errors).
     accepted_findings: BTreeSet<(AppId, Severity)>,
     /// Per-workload limits on the time at risk of dropping requests, for the workloads that set one.
     at_risk_time_limits: BTreeMap<AppId, Span>,
     /// Whether harm from faults that no upgrade plan can avoid also makes the plan fail.
     fails_on_residual_risk: bool,
-    /// Whether the control plane is managed by a provider, so that its size and failover times are only assumed.
+    /// Whether a cloud provider manages the control plane, so that the simulator must guess its size and failover
+    /// times.
     is_control_plane_assumed: bool,
 }
 
@@ -66,7 +67,7 @@ struct HarmBeyondControlRuns {
 }
 
 impl HarmBeyondControlRuns {
-    /// The worst value of this metric (such as outage length) in the control runs (same faults, no upgrade).
+    /// The worst value of this metric (such as outage length) in the runs with the same faults but no upgrade.
     fn worst_value_in_control_runs(&self, controls: &WorstHarm) -> Span {
         match (self.measure, self.app) {
             (HarmMetric::TotalOutage, Some(app)) => controls.harm_to_workload(app).longest_outage,
@@ -87,8 +88,8 @@ struct RunToClassify<'r> {
 /// The worst harm that a run's faults do without an upgrade, with which that run is compared.
 struct HarmInControlRuns {
     without_upgrade: WorstHarm,
-    /// The worst harm in the same runs without an upgrade, and in further runs that also replay the upgrade's leader
-    /// failovers and API reconnections.
+    /// The worst harm that the faults do without an upgrade, if the upgrade's leader failovers and API reconnections
+    /// are also simulated. At least as bad as `without_upgrade`.
     with_replayed_failovers: WorstHarm,
     failovers: Vec<ControlPlaneFailover>,
 }
@@ -108,7 +109,7 @@ impl HarmClassifier {
         }
     }
 
-    /// Copies this classifier's pass criteria for `scenario`, a scenario that was reduced to a counterexample.
+    /// Creates a classifier with the same pass criteria for `scenario`, a smaller version of the failing scenario.
     pub(crate) fn for_minimized_scenario(&self, scenario: &Scenario) -> HarmClassifier {
         HarmClassifier {
             control_runs: ControlRuns::new(scenario),
@@ -173,9 +174,9 @@ impl HarmClassifier {
         Ok(HarmClassification { harm_without_upgrade: Some(sample.worst.cluster_harm.clone()), violations })
     }
 
-    /// Builds the pass criteria for a counterexample file, which is replayed without control runs (same faults, no
-    /// upgrade). Their harm, `control_cost`, becomes a fixed limit. `time_at_risk` is that of the failing run, which
-    /// must still exceed the limit.
+    /// Builds the pass criteria for a counterexample file. Its replay is not compared with runs that have no upgrade,
+    /// so the harm in those runs, `control_cost`, becomes a fixed allowance. `time_at_risk` is the failing run's time
+    /// at risk of dropping requests, which must still exceed the limit.
     pub(crate) fn counterexample_objective(
         &self,
         control_cost: &ControlRunHarm,
@@ -186,9 +187,9 @@ impl HarmClassifier {
             let limit =
                 |allowed: Span| control_cost.tolerated_time_at_risk_ns().map(|most| allowed + Span::nanos(most));
             let limit = objective.max_exposed.and_then(limit);
-            // A counterexample can limit only the whole cluster's time at risk of dropping requests. Raise that limit
-            // only if the run still exceeds it. Otherwise, as when just one workload did worse, the replay would no
-            // longer fail.
+            // Raise the limit on time at risk of dropping requests only if the failing run still exceeds it, so that
+            // the counterexample still fails. The limit is cluster-wide, and the run may have failed because of just
+            // one workload.
             if time_at_risk.is_none_or(|time_at_risk| limit.is_some_and(|limit| time_at_risk > limit)) {
                 objective.max_exposed = limit;
             }
@@ -204,8 +205,8 @@ impl HarmClassifier {
         laws::find(invariant).is_some() && !self.explicitly_limited_invariants.contains(invariant)
     }
 
-    /// Whether the harm in `flaws` is attributed to the cloud provider. That requires that all faults hit a managed
-    /// control plane whose settings are only assumed, and that the harm is only time at risk of dropping requests.
+    /// Whether the harm in `flaws` is attributed to the cloud provider rather than the upgrade plan. True if all faults
+    /// hit a provider-managed control plane, and the only harm is time at risk of dropping requests.
     fn is_managed_control_plane_risk(&self, faults: &[InjectedFault<'_>], flaws: &[HarmBeyondControlRuns]) -> bool {
         self.is_control_plane_assumed
             && !flaws.is_empty()
@@ -252,9 +253,9 @@ impl HarmClassifier {
         let accepts = |severity| excess.app.is_none_or(|app| self.accepted_findings.contains(&(app, severity)));
         let is_accepted =
             accepts(Severity::Outage) || excess.measure == HarmMetric::TimeAtRisk && accepts(Severity::Errors);
-        // Ignore a workload's harm if the scenario accepts that finding (`--accept`). If any workload has an accepted
-        // finding or its own limit, also ignore the cluster-wide time at risk of dropping requests, which includes that
-        // workload.
+        // Ignore a workload's outage or request errors if the user tolerates them (`--accept`). If any workload is
+        // tolerated or has its own limit, also ignore the cluster-wide time at risk of dropping requests, because it
+        // includes that workload.
         if is_accepted && !self.accepted_findings.is_empty()
             || excess.app.is_none() && !self.at_risk_time_limits.is_empty()
         {
@@ -268,8 +269,8 @@ impl HarmClassifier {
         !never_recovers && excess.observed > limit
     }
 
-    /// Runs further control runs (same faults, no upgrade) to see whether any does as much harm as `run`. Called when
-    /// `run` is worse than all of `standard_controls`, the control runs that every fault gets.
+    /// Simulates more runs with the same faults but no upgrade, to see whether any does as much harm as `run`. Called
+    /// when `run` is worse than all of `standard_controls`, the initial set of such runs.
     fn compare_with_control_runs(
         &self,
         run: RunToClassify<'_>,
@@ -277,7 +278,8 @@ impl HarmClassifier {
     ) -> Result<HarmInControlRuns, RunError> {
         let harms = |controls: &WorstHarm| {
             let all = self.harm_beyond_control_runs(run.outcome, controls);
-            // If the upgrade cost etcd its quorum, all harm in the run counts, so no further control run can excuse it.
+            // If etcd lost quorum only during the upgrade, all harm is blamed on the upgrade, so compare no further
+            // runs.
             let lost_quorum = all.iter().any(|excess| excess.invariant == laws::ETCD_QUORUM);
             all.into_iter().filter(move |excess| !lost_quorum && self.is_compared_with_control_runs(&excess.invariant))
         };
@@ -366,8 +368,8 @@ fn accepted_outage_and_error_findings(scenario: &Scenario) -> BTreeSet<(AppId, S
         .collect_set()
 }
 
-/// Selects the control runs (same faults, no upgrade) that harmed the workload most. They are then repeated with the
-/// upgrade's unavoidable leader failovers and API reconnections.
+/// Selects, from the runs with the same faults but no upgrade, those that harmed the workload most. They are then
+/// repeated with the upgrade's unavoidable leader failovers and API reconnections.
 fn control_runs_to_replay<'s>(sample: &'s ControlRunSample, excess: &HarmBeyondControlRuns) -> Vec<&'s ControlRunSpec> {
     let at_risk = HarmBeyondControlRuns { measure: HarmMetric::TimeAtRisk, ..excess.clone() };
 

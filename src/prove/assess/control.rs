@@ -1,6 +1,6 @@
-//! Control runs: the faults of a run, injected into the same cluster without an upgrade.
+//! No-upgrade runs: the faults of a run, injected into the same cluster without an upgrade.
 //!
-//! Every fault gets a standard set of control runs. They cover the versions before and after the upgrade, several seeds
+//! Every fault gets a standard set of these runs. They cover the versions before and after the upgrade, several seeds
 //! and injection times, and every equivalent fault target, because the upgrade plan does not control pod placement. A
 //! run with the upgrade may do as much harm as the worst of these runs.
 
@@ -21,18 +21,19 @@ use crate::strategy::none::NONE;
 use crate::world::ids::AppId;
 use crate::world::spec::Spec;
 
-/// The fewest control runs (same faults, no upgrade) per Kubernetes version. Between this and the maximum, there is one
-/// run for each fault target.
+/// The fewest runs per Kubernetes version that measure a fault's harm without an upgrade. A fault with more possible
+/// targets than this gets one run per target, up to `MAX_CONTROL_RUNS`.
 const MIN_CONTROL_RUNS: usize = 6;
-/// The most control runs (same faults, no upgrade) per Kubernetes version. A harmed workload may get a few more.
+/// The most runs that measure a fault's harm without an upgrade, for each of the old and the new Kubernetes version. A
+/// few extra runs may follow that fail the nodes of a harmed workload.
 const MAX_CONTROL_RUNS: usize = 48;
-/// The limit on extra control runs (same faults, no upgrade) that fail the nodes of one harmed workload, one run per
-/// pod. In a large cluster, the other control runs may never hit those nodes.
+/// The most extra runs without an upgrade for one harmed workload. Each fails the node of one of the workload's pods,
+/// because in a large cluster the other runs without an upgrade may never hit those nodes.
 const MAX_CONTROL_RUN_NODES_PER_WORKLOAD: u32 = 4;
-/// Time from the start of a control run (same faults, no upgrade) to its first fault.
+/// How long a run without an upgrade proceeds before its first fault is injected.
 const CONTROL_RUN_WARM_UP: Span = Span::mins(2);
-/// How much later each further control run (same faults, no upgrade) injects its faults. Not a multiple of any
-/// component's period.
+/// Each successive run without an upgrade injects its faults this much later. The value is not a multiple of any
+/// component's period, so the faults hit different points of heartbeat and sync cycles.
 const CONTROL_RUN_INJECTION_STAGGER: Span = Span::millis(7_300);
 
 /// A fault and the time at which the run under test injected it.
@@ -43,7 +44,8 @@ pub(crate) struct ControlRunSpec {
     /// 0 selects the cluster at its version before the upgrade, and 1 the cluster at its version after it.
     cluster_index: usize,
     seed: u64,
-    /// How long the run's fault injection is delayed, in multiples of [`CONTROL_RUN_INJECTION_STAGGER`].
+    /// Delays this run's faults by this many times [`CONTROL_RUN_INJECTION_STAGGER`], to vary their timing between
+    /// runs.
     injection_delay_steps: u64,
     targets: Vec<FaultTarget>,
 }
@@ -54,7 +56,7 @@ pub(crate) struct ControlRunResult {
     pub(crate) harm: WorstHarm,
 }
 
-/// The worst harm among some control runs (same faults, no upgrade).
+/// The worst harm among several runs that have the same faults and no upgrade.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct WorstHarm {
     pub(crate) cluster_harm: ControlRunHarm,
@@ -89,22 +91,22 @@ impl ControlRunSample {
     }
 }
 
-/// Simulates and caches the control runs (same faults, no upgrade) of one scenario.
+/// Simulates and caches runs of one scenario with faults but no upgrade, to measure what the faults do on their own.
 pub(crate) struct ControlRuns {
     /// The cluster before the upgrade and, if the version changes, after it.
     clusters: Vec<ClusterWithoutUpgrade>,
-    /// The cached control runs (same fault, no upgrade) that every single fault is compared with. Keyed by fault kind
-    /// and by the first of its equivalent targets.
+    /// Cached runs with one fault and no upgrade. Keyed by fault kind and by group of interchangeable targets, such as
+    /// all worker nodes. The group's first target identifies it.
     standard_run_cache: Mutex<BTreeMap<String, Arc<ControlRunSample>>>,
-    /// Cached extra control runs (same fault, no upgrade) that target one workload's nodes or repeat a run's seed.
-    /// Keyed by fault kind and run parameters.
+    /// Cached extra runs with one fault and no upgrade, such as those that fail one workload's nodes. Keyed by fault
+    /// kind and run parameters.
     additional_run_cache: Mutex<BTreeMap<String, Option<Arc<ControlRunResult>>>>,
 }
 
 /// The cluster at one version, with no upgrade.
 struct ClusterWithoutUpgrade {
     scenario: Scenario,
-    /// The cached initial cluster state for each seed from 1, because placing all pods costs more than the run.
+    /// The cached initial cluster states for seeds 1, 2 and so on. Placing all pods takes longer than the run itself.
     initial_states: [OnceLock<Result<Simulation, RunError>>; MIN_CONTROL_RUNS],
 }
 
@@ -121,8 +123,8 @@ impl ControlRuns {
         &self.clusters[0].scenario.spec
     }
 
-    /// The control runs (same faults, no upgrade) that every run with these faults is compared with. They vary the
-    /// version, seed, targets and start time, but keep the intervals between the faults.
+    /// The runs without an upgrade that every run with these faults is compared with. They vary the Kubernetes version,
+    /// seed, fault targets and start time, but keep the intervals between the faults.
     pub(crate) fn standard_control_runs(
         &self,
         faults: &[InjectedFault<'_>],
@@ -142,8 +144,8 @@ impl ControlRuns {
             for (cluster, index) in (0..self.clusters.len()).flat_map(|cluster| {
                 (0..targets.clamp(MIN_CONTROL_RUNS, MAX_CONTROL_RUNS)).map(move |index| (cluster, index))
             }) {
-                // With several faults, each one walks through its possible targets at a different stride, so that the
-                // runs cover different combinations of targets.
+                // Advance through each fault's list of targets by a different step (1 for the first fault, 2 for the
+                // second), so that the runs cover different combinations of targets.
                 let target = |(fault, all): (usize, &Vec<FaultTarget>)| all[(index * (fault + 1) + fault) % all.len()];
                 // The seed decides pod placement. Keep it the same until the fault has been tried on every target.
                 let seed = (index / targets) as u64 + 1;
@@ -158,15 +160,15 @@ impl ControlRuns {
         })
     }
 
-    /// The control run (same faults, no upgrade) that has the same seed, and therefore initial pod placement, and the
+    /// The parameters of a run without an upgrade that has the same seed, and therefore initial pod placement, and the
     /// same fault targets as the run under test.
     pub(crate) fn control_run_with_same_seed(faults: &[InjectedFault<'_>], seed: u64) -> ControlRunSpec {
         let targets = faults.iter().map(|(fault, _)| fault.target).collect_vec();
         ControlRunSpec { cluster_index: 0, seed, injection_delay_steps: 0, targets }
     }
 
-    /// Extra control runs (same faults, no upgrade) whose node faults hit the nodes that host `app`. Empty if no fault
-    /// targets a node, or if a single fault is already tried on every node.
+    /// The parameters of extra runs without an upgrade, in which the node faults hit the nodes that host `app`. Empty
+    /// if no fault targets a node, or if there is one fault and the standard runs already try it on every node.
     pub(crate) fn control_runs_faulting_workload_nodes(
         &self,
         app: AppId,
@@ -192,7 +194,7 @@ impl ControlRuns {
         (0..replicas.min(MAX_CONTROL_RUN_NODES_PER_WORKLOAD)).map(trial).collect_vec()
     }
 
-    /// Simulates one more control run (same faults, no upgrade), or returns it from the cache. `None` if the cluster
+    /// Simulates one more run with these faults and no upgrade, or returns it from the cache. `None` if the cluster
     /// cannot become healthy.
     pub(crate) fn run_additional_control_run(
         &self,
@@ -209,7 +211,7 @@ impl ControlRuns {
         })
     }
 
-    /// Simulates one control run (same faults, no upgrade), with the leader failovers and API reconnections of
+    /// Simulates one run with these faults and no upgrade, adding the leader failovers and API reconnections of
     /// `replay`. `None` if the cluster cannot become healthy.
     pub(crate) fn simulate_control_run(
         &self,
@@ -244,8 +246,8 @@ impl ControlRuns {
         if run.reach(&scenario, |_| stop.load(Ordering::Relaxed))? == Some(true) {
             return Err(RunError::Stopped { at: run.now() });
         }
-        // Harm that outlasts the run normally excuses any harm during the upgrade. Do not let it do so in a replay,
-        // because a leader failover or API reconnection is only temporary.
+        // If requests still fail when this run ends, the same faults may do unlimited harm during the upgrade. Exempt
+        // runs with a replayed leader failover or API reconnection, because those are only temporary.
         let lasts = run.is_exposed() && replay.is_none();
         let outcome = run.with_summary_statistics_only().complete(&scenario, RunOptions::default())?.outcome;
         let laws = outcome.reasons.into_iter().map(|reason| reason.law).collect_set();
@@ -263,7 +265,7 @@ impl ClusterWithoutUpgrade {
         scenario.strategy = SelectedStrategy::plain(&NONE);
         scenario.rollouts.clear();
         scenario.faults.clear();
-        // Clear the scenario's parsed TOML, which is needed only for printing. Every control run would clone it.
+        // Clear the scenario's parsed TOML, which is needed only for printing. Otherwise every run would clone it.
         scenario.table.entries.clear();
         ClusterWithoutUpgrade { scenario, initial_states: Default::default() }
     }

@@ -9,7 +9,7 @@ use crate::base::Span;
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{ControlRunHarm as Cost, FaultTimeAtRisk as Ordinary};
 
-/// The worst harm that a set of faults does to the whole cluster in control runs (same faults, no upgrade).
+/// The worst harm that a set of faults does to the whole cluster in runs without an upgrade.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ControlRunHarm {
     /// The longest time at risk of dropping requests in any run with these faults but no upgrade, in nanoseconds.
@@ -28,9 +28,9 @@ impl ControlRunHarm {
     }
 }
 
-/// Adds a tolerance to `control_harm_ns`, the outage or time at risk of dropping requests that the same faults cause
-/// without an upgrade. Both values are in nanoseconds. The tolerance covers the fault's timing: one node lease renewal
-/// plus an eighth of the value (an estimate). A value of zero gets no tolerance.
+/// Returns `control_harm_ns`, the duration of the harm that faults do without an upgrade, plus a tolerance. Both are in
+/// nanoseconds. The tolerance allows for differences in the fault's timing: one node lease renewal period plus an
+/// eighth of the duration (an estimate). A duration of zero gets no tolerance.
 pub(in crate::prove) const fn harm_limit_with_tolerance(control_harm_ns: u64) -> u64 {
     if control_harm_ns == 0 { 0 } else { control_harm_ns + NODE_LEASE_RENEW_PERIOD.as_nanos() + control_harm_ns / 8 }
 }

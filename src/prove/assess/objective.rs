@@ -8,8 +8,8 @@ use crate::scenario::{Scenario, default_with_faults};
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::with_objective_for as held_to;
 
-/// Returns the pass criteria for runs with this number of faults. They are the scenario's criteria for that number, or
-/// for the next lower number, or else the defaults.
+/// Returns the pass criteria for runs with this number of faults. If the scenario sets none for that number, those for
+/// the closest lower number of faults apply, or else the defaults.
 ///
 /// By default, an upgrade with faults may lose requests and may stop safely. Its time at risk of dropping requests and
 /// its other violations are compared with the same faults without an upgrade. The last parameter is unused.

@@ -22,7 +22,7 @@ pub struct OutageDelay {
     pub name: &'static str,
     /// The longest duration of the delay, in seconds.
     pub seconds: f64,
-    /// The setting or mechanism that determines this part of the outage after a node failure.
+    /// The Kubernetes setting or mechanism that determines this delay, such as client-go's leader election timeouts.
     pub source: &'static str,
     #[serde(skip)]
     span: Span,

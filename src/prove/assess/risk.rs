@@ -45,7 +45,7 @@ pub struct Risk {
     /// For how many seconds of the upgrade a fault would cause this harm, summed over the nodes or pods that it can
     /// hit. With several fault kinds, the largest such sum. `None` if it was not measured.
     pub window_s: Option<f64>,
-    /// The chance per upgrade that a fault triggers this risk, at the assumed failure rate, over all fault kinds.
+    /// The probability per upgrade that a fault of any kind causes this harm, given how often components fail.
     #[serde(flatten)]
     pub chance: Option<Chance>,
     /// The fault kinds that trigger the risk, starting with the kind to which the upgrade is vulnerable for longest.
@@ -70,7 +70,7 @@ pub struct Risk {
 pub struct FlawFix {
     /// A human-readable description of the scenario change.
     pub description: String,
-    /// The change as `--set` arguments. Empty if it was not tested.
+    /// The `--set` command-line arguments that apply the fix to the scenario. Empty if the fix was not tested.
     pub set: Vec<String>,
     /// Whether simulation confirmed the change: with it, injecting the same fault kind no longer causes the harm.
     pub tested: bool,
@@ -103,7 +103,7 @@ pub struct TriggeringFault {
     pub window: Option<Window>,
 }
 
-/// The time in which a single fault causes a violation, summed over the nodes or pods that it can hit.
+/// For how long during the upgrade a single fault would violate an invariant, summed over its possible targets.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Window {
@@ -115,7 +115,7 @@ pub struct Window {
     pub targets: u64,
     /// The number of runs with a randomly timed fault on which the estimate is based.
     pub sampled: u64,
-    /// The number of runs with a randomly timed fault that had the violation. If 0, `window_s` is a lower limit.
+    /// How many of the `sampled` runs violated the invariant. If none did, `window_s` is only a lower bound.
     pub hits: u64,
 }
 
@@ -136,10 +136,11 @@ pub struct WorstRun {
     /// How long the harm lasted, in seconds: the time at risk, the total outage or, for `etcd-quorum`, the time without
     /// quorum.
     pub harm_s: f64,
-    /// Like `harm_s`, but for the worst run with the same faults and no upgrade. `None` if it was not measured.
+    /// How long the harm lasted in the worst run with the same faults but no upgrade, in seconds. `None` if not
+    /// measured.
     pub control_s: Option<f64>,
-    /// The same duration as `harm_s`, but in a run without an upgrade that replays the upgrade's leader failovers and
-    /// API reconnections. `None` if none of those overlapped the harm.
+    /// How long the harm lasted, in seconds, in a run with the same faults, leader failovers and API reconnections but
+    /// no upgrade. `None` if no failover or reconnection overlapped the harm.
     pub unavoidable_s: Option<f64>,
     /// The number of lost requests.
     pub lost: u64,
@@ -246,11 +247,11 @@ pub(crate) struct RunsForFaultKindAndNodeRole {
 /// The measured vulnerable windows: the periods of the upgrade in which a single fault causes a violation.
 #[derive(Debug, Default)]
 pub(crate) struct VulnerableWindows {
-    /// The length of the period, from time zero, over which the fault injections were spread.
+    /// The length of the period over which the randomly timed faults were spread. It begins at the start of the run.
     pub(crate) injection_period: Span,
     pub(crate) strata: BTreeMap<FaultKindAndNodeRole, RunsForFaultKindAndNodeRole>,
-    /// For each violation that no randomly timed fault reproduced, the length of one period in which a fault on one
-    /// target causes it. Found by moving the fault earlier and later.
+    /// For how long a fault on one target causes each violation, found by moving a known harmful fault earlier and
+    /// later. Only for violations that none of the randomly timed faults reproduced.
     pub(crate) searched_durations: BTreeMap<ViolationKey, Span>,
 }
 
@@ -360,8 +361,8 @@ impl Window {
         }
     }
 
-    /// If no randomly timed fault caused the harm, the estimate is zero seconds. Replaces it with `known_duration`, for
-    /// which a fault is known to be harmful.
+    /// Sets the estimate to `known_duration` if none of the randomly timed faults caused the harm. The estimate would
+    /// otherwise be zero, although a fault is known to be harmful for at least that long.
     fn with_fallback_duration_if_zero(self, known_duration: Span) -> Window {
         let window_s = if self.hits == 0 { known_duration.as_secs_f64() } else { self.window_s };
         let [low, high] = self.window_interval_s;

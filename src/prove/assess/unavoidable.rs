@@ -1,8 +1,9 @@
-//! Replays the unavoidable events of a control-plane upgrade in a control run (same faults, no upgrade).
+//! Replays the unavoidable events of a control-plane upgrade in a run that has the same faults but no upgrade.
 //!
 //! There are two such events: a kube-controller-manager leader failover, and the reconnection of an API server's
 //! clients. A drain is never unavoidable. Each event is replayed at the time and for the duration that it had in the
-//! run under test, but for no longer than a healthy control plane needs, so an API outage is not excused.
+//! run under test, but for no longer than a healthy control plane needs. A longer API outage therefore still counts
+//! against the upgrade plan.
 
 use crate::base::{Collect, Span, Time};
 use crate::observe::failovers::ControlPlaneFailover;
@@ -14,9 +15,9 @@ use crate::world::ids::MasterId;
 use crate::world::messages::disturbance::{ControlPlaneProcess, Disturbance, Signal};
 use crate::world::spec::Spec;
 
-/// The shifts, in seconds, with which leader failovers and API reconnections are replayed in runs without an upgrade.
-/// Several are needed, because heartbeats and restart back-offs in those runs are offset by up to a node lease renewal
-/// plus a node monitor period. Consecutive shifts are tried on different fault targets.
+/// Time offsets, in seconds, at which an upgrade's leader failovers and API reconnections are replayed in runs without
+/// an upgrade. Several are tried because heartbeats and restart back-offs can differ between runs by up to one node
+/// lease renewal plus one node monitor period. Consecutive offsets are tried on different fault targets.
 const FAILOVER_REPLAY_OFFSETS_S: [i64; 7] = [0, 0, -3, -6, -10, -15, 3];
 /// Extra time added to a leader failover when it is replayed in a run without an upgrade. In that run, the new leader
 /// may sync its caches faster than in the original run. An estimate.
@@ -36,7 +37,8 @@ pub(crate) fn overlapping_failovers(impact: &RunClientImpact, injected_at: Time)
     impact.failovers.iter().filter(overlaps).copied().collect_vec()
 }
 
-/// Leader failovers and API reconnections to replay in a control run (same faults, no upgrade), shifted in time.
+/// An upgrade's leader failovers and API reconnections, to be simulated `shift_s` seconds later in a run with no
+/// upgrade.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FailoverReplay<'h> {
     failovers: &'h [ControlPlaneFailover],
@@ -44,8 +46,8 @@ pub(crate) struct FailoverReplay<'h> {
 }
 
 impl<'h> FailoverReplay<'h> {
-    /// Replays of these failovers and reconnections at several offsets from the injected fault, starting with the one
-    /// that is likeliest to cause the same outage without an upgrade.
+    /// Yields one replay of `failovers` for each time offset in `FAILOVER_REPLAY_OFFSETS_S`. The first is the likeliest
+    /// to cause the same outage in a run without an upgrade.
     pub(crate) fn replays_at_each_time_offset(
         failovers: &'h [ControlPlaneFailover],
     ) -> impl Iterator<Item = FailoverReplay<'h>> {
@@ -63,8 +65,8 @@ impl<'h> FailoverReplay<'h> {
         let mut all =
             self.disturbances_for_failover_delays(spec).into_iter().map(|(at, it)| (at, apply(it))).collect_vec();
         let Some(master) = failing_control_plane_node else { return all };
-        // If a node fails while its API server is shutting down, that server's clients have already missed heartbeats.
-        // To reproduce the worst case, move all clients to the failing node's API server and restart that server.
+        // The worst case is a node that fails while its API server is shutting down, because the clients have then
+        // already missed heartbeats. Reproduce it: move all clients to that node's API server, and restart the server.
         for failover in self.failovers.iter().filter(|failover| failover.kind == ApiReconnection) {
             let (from, to) = api_stall_period(failover, spec);
             let (from, to) = (self.apply_time_shift(from), self.apply_time_shift(to));
@@ -96,8 +98,8 @@ impl<'h> FailoverReplay<'h> {
             on_every_replica(stop, &|master| Disturbance::StopProcess { master, process, signal: Signal::Kill });
             on_every_replica(restart, &|master| Disturbance::StartProcess { master, process });
         }
-        // Replay each API reconnection as a write delay on all API servers, because it is random which clients use the
-        // restarted one.
+        // Simulate each API server restart by delaying writes on all API servers. Delaying only one could miss the
+        // affected clients, because each client uses a random server.
 
         let stalls = periods(ApiReconnection).map(|failover| api_stall_period(failover, spec)).collect_vec();
         for at in stalls.iter().flat_map(|(from, to)| [*from, *to]) {

@@ -19,7 +19,7 @@ pub(crate) enum ViolationClass {
     Flaw,
     /// Harm from a leader failover or an API reconnection, which no upgrade plan avoids.
     Unavoidable,
-    /// Harm from a fault in a managed control plane whose settings are only assumed. Counted as unavoidable.
+    /// Harm from a fault in a control plane that a cloud provider manages. It counts as unavoidable.
     Provider,
 }
 
@@ -48,7 +48,7 @@ pub(crate) struct ViolatingRun {
     /// The duration of this run's harm: its time at risk, its total outage or, for `etcd-quorum`, its time without
     /// quorum.
     pub(crate) observed_ns: u64,
-    /// The harm that the same faults do without an upgrade, if it was measured.
+    /// How long the harm lasted with the same faults but no upgrade, in nanoseconds. `None` if it was not measured.
     pub(crate) control_ns: Option<u64>,
     /// The amount of harm in a run with the same faults and no upgrade, but with the upgrade's leader failovers and API
     /// reconnections. `None` if the upgrade had none.
@@ -143,7 +143,7 @@ impl Violation {
 pub(crate) struct ViolationGroup {
     pub(crate) key: ViolationKey,
     pub(crate) runs: u64,
-    /// The earliest and latest fault injection time among the group's runs, in nanoseconds.
+    /// The earliest and latest time at which a fault was injected in the runs with this violation, in nanoseconds.
     pub(crate) between_ns: [u64; 2],
     /// The worst run, or the first of several equally bad runs.
     pub(crate) worst: ViolatingRun,
@@ -159,8 +159,8 @@ pub(crate) struct HarmByInjectionTimePoint {
     pub(crate) extra_ms: u64,
 }
 
-/// The flaws and residual risks (avoidable and unavoidable harm from faults) in a batch of runs. A
-/// [`Journal`](crate::prove::Journal) stores it beside the batch's tally.
+/// The avoidable and unavoidable harm that faults did in a batch of runs. A [`Journal`](crate::prove::Journal) stores
+/// it with the batch's totals, so that a search can resume.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Violations {
     /// The number of runs with avoidable harm (a flaw).

@@ -1,8 +1,8 @@
 //! Estimates the probability that an upgrade fails under random faults, as a weighted sum over the number of faults.
 //!
 //! Faults arrive independently at a given hourly rate, so their number is Poisson distributed. The failure rate with
-//! `k` faults comes from the seeds sampled with `k` faults. The upper limit assumes that untested numbers of faults
-//! always fail.
+//! `k` faults is measured in runs that each have `k` random faults. The upper confidence limit assumes that the upgrade
+//! always fails with a number of faults that was not tested.
 
 use serde::Serialize;
 

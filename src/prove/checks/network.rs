@@ -1,4 +1,5 @@
-//! Static checks of cluster DNS, cached pod addresses and announced Service addresses.
+//! Checks, without simulating, for problems with cluster DNS, pod IPs cached by clients, and Service virtual IPs that
+//! are announced over layer 2, as by MetalLB.
 
 use super::{MessagesWithFixes, check_workloads_with_clients};
 use crate::base::Collect;

@@ -185,8 +185,8 @@ fn harm_probability_sort_key(row: &VariantResult, select_chance: fn(&VariantRisk
 /// The range of the difference `second - first` between two estimated probabilities. An argument of `None` counts as a
 /// probability of zero.
 fn probability_difference_interval(first: Option<Chance>, second: Option<Chance>) -> [f64; 2] {
-    // A confidence interval starts at zero if no randomly timed fault caused the harm. The point estimate is then a
-    // known lower limit, so start the range there.
+    // A confidence interval starts at zero if no sampled fault caused the harm. The point estimate is then a lower
+    // bound on the probability, so use it as the start of the range.
     let range = |chance: Option<Chance>| match chance.map(|it| (it.chance, it.chance_interval)) {
         None => [0.0; 2],
         Some((at_least, [0.0, high])) => [at_least, high],

@@ -1,8 +1,8 @@
-//! Equivalence classes of fault injections: the same fault kind, on targets in the same state, at similar points of the
-//! upgrade. A few representatives are run for each class.
+//! Groups fault injections that are likely to have the same effect: the same fault kind, on targets in the same state,
+//! at similar points of the upgrade. Only a few of each group are simulated.
 //!
-//! Equivalence is a heuristic, because similar nodes still have independent random timings. A uniform sample of all
-//! injections is therefore run to the end as a cross-check, and the report shows its result.
+//! The grouping is a heuristic, because similar nodes still have independent random timings. To check it, a uniform
+//! sample of all injections is simulated to the end of the upgrade, and the report shows the result.
 
 use std::collections::BTreeMap;
 
@@ -23,9 +23,10 @@ pub use crate::prove::options::{InjectionCoverage, SearchOptions, Shard};
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{InjectionCoverage as Reach, SearchOptions as Manner, Shard as Part};
 
-/// About how many random injections run to the end, to validate skipping equivalent faults and stopping early.
+/// About how many randomly chosen fault injections are simulated to the end of the upgrade. They check that no failure
+/// is missed by skipping similar injections, or by stopping a run once the cluster has recovered.
 const FAULTS_TO_CROSS_CHECK_WITH_FULL_RUNS: u64 = 64;
-/// If there are at most this many fault injections, all are simulated, which takes only seconds.
+/// With at most this many possible fault injections, none is skipped, because simulating all takes only seconds.
 const MAX_EXHAUSTIVE_FAULT_INJECTIONS: u64 = 40_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,8 +59,8 @@ struct InjectionPointClass {
     /// The number of nodes in the phase's node group that the upgrade has not reached yet, capped at two.
     untouched_nodes: u32,
     position_in_phase: usize,
-    /// Four flags: the injection time is next to an etcd leader change, next to a lease acquisition, next to an
-    /// endpoint change, and after (not before) that event.
+    /// Four flags. The first three: the fault is injected just before or after an etcd leader election, a leader lease
+    /// acquisition or an endpoint change. The fourth: it comes after that event.
     adjacent_changes: [bool; 4],
 }
 
@@ -81,12 +82,12 @@ pub(in crate::prove) struct EquivalenceClasses {
     target_state_ids: BTreeMap<FaultTargetState, u32>,
     injection_point_classes: BTreeMap<InjectionPointClass, u32>,
     kind_count: usize,
-    /// How many fault injections each equivalence class has had so far. The outer index is the class of the injection
-    /// time. The inner index combines the target's state, whether its workload's endpoints are changing, and the fault
-    /// kind.
+    /// How many injections of each group of similar faults have been seen so far. The outer index identifies the kind
+    /// of moment in the upgrade. The inner index combines the target's state, whether its workload's endpoints are
+    /// changing, and the fault kind.
     injections_per_class: Vec<Vec<u32>>,
-    /// The sequence numbers of the fault injections that are still to come in the random cross-check sample, in
-    /// descending order.
+    /// The sequence numbers of the remaining fault injections that were picked at random to be simulated to the end of
+    /// the upgrade. In descending order, so the next one is last.
     cross_check_indices: Vec<u64>,
     /// The number of fault injections that have been classified so far.
     seen_injections: u64,
@@ -94,8 +95,8 @@ pub(in crate::prove) struct EquivalenceClasses {
 }
 
 impl EquivalenceClasses {
-    /// Starts with no fault injection classified. `expected_injections` is the approximate total, from which the random
-    /// cross-check sample is drawn.
+    /// Creates an empty grouping of fault injections. `expected_injections` is their approximate total, from which a
+    /// few are picked at random to be simulated to the end of the upgrade.
     pub(in crate::prove) fn new(
         injection_coverage: InjectionCoverage,
         targeted_faults: &[TargetedFault],
@@ -125,8 +126,8 @@ impl EquivalenceClasses {
         }
     }
 
-    /// Decides, for each fault at each of these candidate times, whether to simulate it or skip it as equivalent to
-    /// another. The decision depends on the current state of `run`.
+    /// Decides, for each fault at each of the `injection_points`, whether to simulate it or to skip it because a
+    /// similar one is simulated. Similarity depends on the current cluster state in `run`.
     pub(in crate::prove) fn select_injections(
         &mut self,
         run: &Simulation,

@@ -1,12 +1,12 @@
 //! Orders fault kinds for `--fail-fast`, which first injects the kinds that most often make an upgrade fail.
 //!
-//! The injection time matters far less than the kind: 3% to 9% of runs fail in each class of injection times. The times
-//! therefore stay in order, so that one fault-free run serves all of them.
+//! Injection times are not reordered, because they matter far less: 3% to 9% of runs fail at any type of point in the
+//! upgrade. In chronological order, all faults can be injected into copies of one fault-free run as it advances.
 
 use crate::fault::FaultEntry;
 use crate::fault::catalog::MOST_DAMAGING_FAULT_KINDS;
 
-/// The fault kinds to inject in one pass over the fault-free upgrade.
+/// Which fault kinds to inject. `--fail-fast` injects the most damaging kinds first, and the remaining ones afterwards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FaultKindSubset {
     All,
@@ -15,7 +15,7 @@ pub(crate) enum FaultKindSubset {
 }
 
 impl FaultKindSubset {
-    /// The passes over the upgrade in which faults are injected. Together they cover every fault kind once.
+    /// The groups of fault kinds to inject, in order. With `fail_fast`, the most damaging kinds come first.
     pub(crate) const fn fault_kind_subsets_in_order(fail_fast: bool) -> &'static [FaultKindSubset] {
         if fail_fast { &[FaultKindSubset::MostDamaging, FaultKindSubset::Remaining] } else { &[FaultKindSubset::All] }
     }

@@ -24,14 +24,14 @@ use crate::world::messages::fact::StepPhase;
 
 /// The most paused copies of the simulation that are kept in memory at once to inject faults into.
 const MAX_RUN_FORKS_PER_BATCH: usize = 48;
-/// With [`InjectionCoverage::Every`], the most single faults that are injected. Beyond that, only every n-th injection
-/// time is used.
+/// The most single-fault runs when no equivalent fault injection is skipped ([`InjectionCoverage::Every`]). A search
+/// that would need more uses only every n-th injection time.
 pub const MAX_EXHAUSTIVE_INJECTIONS: u64 = 400_000;
-/// With [`InjectionCoverage::Classes`], the most single faults that are considered. Beyond that, only every n-th
-/// injection time is used.
+/// The most fault injections that are considered when similar ones are skipped ([`InjectionCoverage::Classes`]). If
+/// there would be more, only every n-th injection time is used.
 const MAX_FAULTS_WITH_EQUIVALENCE_CLASSES: u64 = 100_000_000;
 
-/// The inputs of a search that injects faults systematically into the run with [`ENUMERATED_SEED`].
+/// The inputs of a search that tries each fault kind, target and time. All its runs use one seed, [`ENUMERATED_SEED`].
 #[derive(Clone, Copy)]
 pub(crate) struct FaultEnumeration<'a> {
     /// The scenario, with the pass criteria for the number of faults in each run.
@@ -83,7 +83,8 @@ pub(crate) struct SingleFaultContext<'a> {
     pub(crate) notable_periods: Vec<(&'static str, Vec<(Time, Time)>)>,
     /// The stride: faults are injected at one in this many of the possible injection times.
     pub(crate) stride: u64,
-    /// The fault-free reference run, if runs may stop early once they have recovered.
+    /// The cluster's health over the fault-free run. A run with a fault is compared with it, and stops once it has
+    /// recovered. `None` if runs must continue to the end of the upgrade.
     pub(crate) fault_free_health: Option<FaultFreeReference>,
 }
 
@@ -118,7 +119,7 @@ impl<'a> SingleFaultContext<'a> {
         FaultSpec { trigger: injection.trigger, ..self.faults[injection.fault_index].clone() }
     }
 
-    /// The approximate number of fault injections that will be enumerated.
+    /// The approximate number of fault injections (times multiplied by faults), before similar ones are skipped.
     pub(crate) fn injection_count(&self) -> u64 {
         self.injection_points.count() / self.stride * self.inputs.targeted_faults.len() as u64
     }
@@ -143,7 +144,7 @@ fn failover_and_drain_periods(outcome: &Outcome) -> Vec<(&'static str, Vec<(Time
 
 #[derive(Clone, Copy)]
 pub(crate) struct FaultInjection {
-    /// The index in [`FaultEnumeration::targeted_faults`].
+    /// The fault kind and target to inject, as an index into [`FaultEnumeration::targeted_faults`].
     fault_index: usize,
     trigger: Trigger,
 }
@@ -151,11 +152,11 @@ pub(crate) struct FaultInjection {
 /// A copy of the fault-free run, paused just before a fault injection time, and the faults to inject there.
 pub(crate) struct PausedRunFork {
     paused_run: Simulation,
-    /// Identifies this pause: the sequence number of the first fault injection point that is due at it.
+    /// A unique ID of this paused copy: the sequence number of the first fault injection point at which it is paused.
     first_point_index: u64,
     pub(crate) at: Time,
-    /// The position in the event queue's insertion order that the fault would have in a run simulated from the start.
-    /// The fault is queued with this position, so that simultaneous events keep their order.
+    /// The event sequence number that the fault would get if the run were simulated from the start. The fault is queued
+    /// with this number, so that simultaneous events are processed in the same order.
     scheduled_event_count: u64,
     /// The fault injections to simulate here. Each also stands for the skipped injections that are equivalent to it.
     representatives: Vec<FaultInjection>,
@@ -192,7 +193,7 @@ impl PausedRunFork {
 /// A fault injection time that the fault-free run has yet to reach.
 #[derive(Clone, Copy)]
 enum PendingInjectionPoint {
-    /// Just before or after a leader or endpoint change, given by its index.
+    /// A time just before or after a leader election or endpoint change, as an index into `InjectionTimes::changes`.
     LeaderOrEndpointChange(usize),
     /// A fault injection time at the start, middle or end of an upgrade phase.
     Phase { phase_start: StartedPhase, offset_index: usize },
@@ -202,23 +203,23 @@ enum PendingInjectionPoint {
 pub(crate) struct RunForkGenerator<'a> {
     context: &'a SingleFaultContext<'a>,
     classes: EquivalenceClasses,
-    /// For each combination of fault kind and target, whether this generator injects it. With `--fail-fast`, two
-    /// generators share the fault kinds.
+    /// For each combination of fault kind and target, whether to inject it now. With `--fail-fast`, the upgrade is
+    /// traversed twice: for the most damaging fault kinds, and then for the rest.
     is_fault_in_pass: Vec<bool>,
     fault_free_run: Simulation,
     /// The known future fault injection times, by time and then by scheduling order.
     pending_points: BTreeMap<(Time, u64), Vec<PendingInjectionPoint>>,
-    /// How many events had been queued when the run started. A fault with a fixed time is queued at that point, which
+    /// The number of events queued at the start of the run. A fault with a fixed time takes this sequence number, which
     /// decides its order among simultaneous events.
     initial_event_count: u64,
     next_point_index: u64,
-    /// The number of fault injections enumerated so far, including those skipped as equivalent.
+    /// The number of fault injections considered so far, including those skipped because a similar one is simulated.
     pub(crate) enumerated_injections: u64,
     pub(crate) skipped_injections: u64,
-    /// The number of fault injections so far that a full search would simulate, including those that `sampling_stride`
-    /// left out.
+    /// How many fault injections so far were selected to stand for their group of similar injections. Only one in
+    /// `sampling_stride` of them is actually simulated.
     pub(crate) representative_count: u64,
-    /// Only one in this many fault injections is yielded. The random cross-check sample is always yielded in full.
+    /// Only one in this many selected fault injections is returned, except that those picked to run in full always are.
     sampling_stride: u64,
 }
 
@@ -250,7 +251,8 @@ impl<'a> RunForkGenerator<'a> {
         })
     }
 
-    /// Thins out the fault injections for a quick sample: yields only one in `stride` of those that would be simulated.
+    /// Makes the generator return only one in `stride` of the faults that it would otherwise inject, for a quick
+    /// sample.
     pub(crate) fn with_sampling_stride(self, stride: u64) -> RunForkGenerator<'a> {
         RunForkGenerator { sampling_stride: stride, ..self }
     }
@@ -276,12 +278,13 @@ impl<'a> RunForkGenerator<'a> {
         Ok(Some(batch))
     }
 
-    /// Copies the run at the start of these upgrade phases, and schedules the later fault injection times in them.
+    /// Handles the start of upgrade `phases`: returns a copy of the run for the faults to inject now, and schedules the
+    /// injection times in the middle and at the end of each phase.
     fn on_phases_started(&mut self, phases: &[StartedPhase]) -> Option<PausedRunFork> {
         let (scheduled, mut starts) = (self.fault_free_run.scheduled_event_count(), Vec::new());
         for &started in phases {
-            // A fault trigger cannot name a phase without a `unit`, such as a surge node's. There, trigger the fault by
-            // time instead, and slightly late, so that it cannot fire before the phase starts.
+            // A fault cannot be triggered by a phase that has no `unit` (node or node group), such as a surge node's.
+            // Use a fixed time instead, slightly after the phase starts, so that the fault cannot fire too early.
             let (armed_at, min_offset) = if started.unit.is_some() {
                 (scheduled, Span::ZERO)
             } else {
@@ -347,7 +350,8 @@ impl<'a> RunForkGenerator<'a> {
 }
 
 impl PendingInjectionPoint {
-    /// The trigger with which a scenario file injects a fault at `at`, and a description of that point in the upgrade.
+    /// Returns the trigger that fires a fault at `at` (a fixed time, or an offset into an upgrade phase), and what the
+    /// upgrade is doing at that time.
     fn fault_trigger_and_injection_point<'m>(
         &'m self,
         at: Time,

@@ -21,11 +21,11 @@ const MIN_PHASE_DURATION_FOR_MID_PHASE_FAULTS: Span = Span::millis(100);
 /// The leader elections and endpoint changes that occur just before or after a fault injection point.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NearbyEvents {
-    /// Whether etcd elects a leader next to the fault injection time.
+    /// Whether etcd elects a leader just before or after the fault is injected.
     pub leader: bool,
-    /// Whether a controller manager or scheduler acquires its leader lease next to the fault injection time.
+    /// Whether a controller manager or scheduler acquires its leader lease just before or after the fault is injected.
     pub lease: bool,
-    /// The pods whose endpoints change next to the fault injection time.
+    /// The pods whose Service endpoints change just before or after the fault is injected.
     pub pods: Vec<PodId>,
     /// Whether the fault is injected after the leader or endpoint change rather than before it.
     pub after: bool,
@@ -38,7 +38,7 @@ pub struct InjectionTimes {
     pub offsets: Vec<Vec<Span>>,
     /// The fault injection times just before and after leader and endpoint changes, in order.
     pub changes: Vec<Time>,
-    /// For each entry of `changes`, the leader elections and endpoint changes next to that time.
+    /// For each time in `changes`, the leader elections and endpoint changes that occur just before or after it.
     pub beside: Vec<NearbyEvents>,
     /// The start of the first upgrade phase and the end of the last.
     pub during: (Time, Time),

@@ -1,9 +1,9 @@
-//! Enumerates pairs of faults over all requested kinds and targets. The first fault is injected at the start of any
+//! Injects pairs of faults of all requested kinds and targets. The first fault is injected at the start of any upgrade
 //! phase of the fault-free run, and the second at the start of the same or a later phase.
 //!
-//! The second fault's injection points come from the run with the first fault, so they include phases that the first
-//! fault causes. Each pair runs once, in time order. Unless all pairs are requested, equivalent first and second faults
-//! are represented by a few of their class.
+//! The second fault's injection times come from the run with the first fault, so they include phases that the first
+//! fault causes. Each pair runs once, in time order. Unless all pairs are requested, only a few of each group of
+//! similar faults are injected.
 
 use super::alike::{EquivalenceClasses, FaultInjectionRole, InjectionPoint};
 use super::forks::FaultEnumeration;
@@ -22,15 +22,16 @@ use crate::sim::{FaultFreeReference, PauseReason, Simulation, StartedPhase};
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::FaultPairResults as Pairs;
 
-/// The size of a batch of fault pairs, counted in first faults. Each is run with every possible second fault.
+/// How many choices for the first fault of a pair form one batch of runs. Each is combined with many second faults.
 const FIRST_FAULTS_PER_BATCH: usize = 16;
-/// One in this many fault pairs, sampled uniformly, is run to the end to verify that stopping early is safe.
+/// One in this many runs with two faults, chosen at random, continues to the end of the upgrade. The others stop once
+/// the cluster has recovered, and the full runs check that this hides no failure.
 const FAULT_PAIRS_PER_FULL_LENGTH_RUN: u64 = 64;
 
-/// The result of enumerating pairs of faults.
+/// The result of a search that injects two faults per run, systematically by fault kind, target and time.
 #[derive(Clone, Debug)]
 pub struct FaultPairResults {
-    /// The number of times at which the first fault is injected: the phase starts of the fault-free upgrade.
+    /// The number of times at which the first fault of a pair can be injected. Each is the start of an upgrade phase.
     pub instants: u64,
     /// The number of combinations of fault kind and target.
     pub aimed: u64,
@@ -51,7 +52,8 @@ impl FaultPairResults {
 
 /// The first fault of a pair, which is injected at the start of `phase`.
 struct FirstFaultOfPair {
-    /// Selects the copy of the fault-free run that is paused at the start of `phase`.
+    /// Index into the list of paused simulations: the copy of the fault-free run that is paused at the start of
+    /// `phase`.
     paused_run_index: usize,
     phase: StartedPhase,
     fault_index: usize,
@@ -119,7 +121,7 @@ pub(in crate::prove) fn enumerate_fault_pairs(
     }
 }
 
-/// The indices of the faults to inject at the start of `phase`. Of faults with the same effect, only one is listed.
+/// The indices of the faults to inject at the start of `phase`. Of a group of similar faults, only a few are listed.
 fn faults_to_inject(classes: &mut EquivalenceClasses, run: &Simulation, phase: &StartedPhase) -> Vec<usize> {
     let point = InjectionPoint { started_phase: Some(phase), position_in_phase: 0, adjacent_change: None };
     let roles = classes.select_injections(run, &[point]).into_iter().flatten().enumerate();
@@ -128,12 +130,13 @@ fn faults_to_inject(classes: &mut EquivalenceClasses, run: &Simulation, phase: &
 
 struct FaultPairSearch<'a> {
     inputs: FaultEnumeration<'a>,
-    /// The fault-free reference run, if runs may stop early once they have recovered.
+    /// The cluster's health over the fault-free run. A run with faults is compared with it, and stops once it has
+    /// recovered. `None` if runs must continue to the end of the upgrade.
     reference: Option<FaultFreeReference>,
 }
 
 impl FaultPairSearch<'_> {
-    /// The fault, triggered by the start of `phase`. `None` if a trigger cannot refer to the phase's node.
+    /// Builds the fault that fires when `phase` starts. `None` for a surge node's phase, which cannot trigger a fault.
     fn fault_at_phase_start(&self, fault_index: usize, phase: &StartedPhase) -> Option<FaultSpec> {
         let trigger = Trigger::Phase { unit: phase.unit?, phase: phase.phase, offset: Span::ZERO };
         Some(self.inputs.targeted_faults[fault_index].when(trigger))
@@ -186,7 +189,7 @@ impl FaultPairSearch<'_> {
     }
 }
 
-/// Whether this fault pair is sampled to run to the end, to verify that stopping early is safe.
+/// Whether this fault pair is one of the random few that run to the end of the upgrade, not only until recovery.
 fn is_sampled_for_full_run(first_at: Time, second_index: usize, second_at: Time) -> bool {
     let pair = Name::new("a check of pairs").part(first_at.nanos()).part(second_at.nanos());
     Draws::new(ENUMERATED_SEED, 1).at(0, pair, second_index as u64).below(FAULT_PAIRS_PER_FULL_LENGTH_RUN) == 0

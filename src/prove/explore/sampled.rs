@@ -1,7 +1,8 @@
-//! Samples seeds, each with a fixed number of faults at random times, until a sequential test decides.
+//! Simulates runs with a fixed number of random faults, until a sequential test shows whether the failure rate is below
+//! the acceptable bound.
 //!
 //! Each fault's kind, target and time within the fault-free upgrade are sampled uniformly. The result is conditional on
-//! that number of faults; `weighing` accounts for how likely each number is.
+//! that number of faults; the `weighing` module accounts for how likely each number is.
 
 use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -143,7 +144,7 @@ fn sum_until_rate_test_decides(
 pub(in crate::prove) struct FaultedRunSimulator<'a> {
     /// The scenario, with the pass criteria for the number of injected faults.
     pub(in crate::prove) scenario: &'a Scenario,
-    /// Compares failing runs with control runs (same faults, no upgrade). `None` for runs without faults.
+    /// Compares failing runs with runs that have the same faults but no upgrade. `None` for runs without faults.
     pub(in crate::prove) classifier: Option<&'a HarmClassifier>,
     pub(in crate::prove) stop: &'a AtomicBool,
 }

@@ -14,16 +14,16 @@ use crate::prove::runs::tally::{RunAggregator, RunTotals};
 /// The name prefix of the batches of runs that try a sample of single faults before the full search.
 pub(in crate::prove) const FAULT_SAMPLE_BATCH_PREFIX: &str = "screening/";
 
-/// The search version that a proof certificate records if its search began with a sample of single faults. It is one
-/// above the newest `SearchVersion`.
+/// The search algorithm version stored in a certificate (a saved result that others can verify) if the search began
+/// with a sample of single faults. It is one above the newest `SearchVersion`.
 pub(in crate::prove) const SEARCH_VERSION_WITH_FAULT_SAMPLE: u32 = 4;
 
-/// Mean simulation events per fault-free run from which a sample of faults is tried before the full search. The
-/// default number of seeds then takes over a minute of CPU time. An estimate.
+/// If fault-free runs average at least this many simulation events, a sample of faults is tried before the slow full
+/// search. At this size, the default number of seeds takes over a minute of CPU time. An estimate.
 const MIN_EVENTS_PER_RUN_TO_SAMPLE_FAULTS: u64 = 20_000;
 
-/// About how many single faults are tried on a large cluster before its full search. They take under two CPU minutes on
-/// 30 nodes. An estimate.
+/// About how many single-fault runs are sampled on a large cluster, to find a failure before the slow full search. They
+/// take under two CPU minutes on 30 nodes. An estimate.
 const SAMPLED_FAULT_RUNS_BEFORE_FULL_SEARCH: u64 = 4_000;
 
 /// Whether the search of a large cluster first runs a sample of single faults, and stops if the plan fails on it.
@@ -53,7 +53,7 @@ pub(in crate::prove) fn find_failure_in_sampled_faults(
     Ok((tally.refuted > 0).then(|| SingleFaultSearch::new(context, tally, SkippedInjections::default(), false)))
 }
 
-/// Simulates up to `runs` sampled single faults and adds the results to `totals`. Counts the candidates first.
+/// Simulates up to `runs` fault injections, evenly spaced over the full search, and adds the results to `totals`.
 fn run_single_fault_sample(
     context: &SingleFaultContext<'_>,
     runs: u64,

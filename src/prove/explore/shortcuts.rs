@@ -26,15 +26,16 @@ pub struct ShortcutChecks {
     pub both_ways: u64,
     /// How many of the sampled fault injections made the upgrade fail when the run continued to the end of the upgrade.
     pub refuted_to_the_end: u64,
-    /// How many of the sampled fault injections made the upgrade fail in runs that stopped once the cluster recovered.
+    /// How many of the sampled fault injections made the upgrade fail when the run was stopped early, at recovery.
     pub refuted_until_over: u64,
-    /// The fault kinds that made the upgrade fail only in the random cross-check sample. Skipping equivalent fault
-    /// injections would have missed them.
+    /// The fault kinds that made the upgrade fail only in the random sample of full-length runs. The main search, which
+    /// skips similar fault injections, would have missed them.
     pub missed_kinds: Vec<String>,
 }
 
 impl ShortcutChecks {
-    /// Computes the cross-check's results from the name and totals of each batch of a search's runs.
+    /// Compares the sampled full-length runs with the runs that were stopped early. `batches` has each batch's name and
+    /// totals.
     pub fn of(batches: &[(String, RunTotals)]) -> ShortcutChecks {
         let refuting = |prefix: &str| -> BTreeSet<&String> {
             let kinds =
@@ -57,7 +58,7 @@ impl ShortcutChecks {
     }
 }
 
-/// Serializes a proof's batches of runs as their [`ShortcutChecks`] summary. Only the certificate lists every batch.
+/// Serializes only a summary of the batches of runs, [`ShortcutChecks`]. The full list is in `certificate.json`.
 pub(in crate::prove) fn serialize_batches_as_shortcut_checks<S: Serializer>(
     batches: &[(String, RunTotals)],
     serializer: S,

@@ -41,7 +41,7 @@ pub struct SingleFaultSearch {
     pub tally: RunTotals,
     /// Statistics on the fault injections skipped as equivalent to others. `None` if every one was run to the end.
     pub alike: Option<SkippedInjections>,
-    /// Whether the enumeration finished, rather than stopping at the time budget or through `--fail-fast`.
+    /// Whether the search tried all its faults, rather than stopping at the time limit or through `--fail-fast`.
     pub complete: bool,
 }
 
@@ -63,20 +63,20 @@ impl SingleFaultSearch {
     }
 }
 
-/// The number of fault injections that were skipped as equivalent to others, and the result of the random sample that
-/// cross-checks the skipping.
+/// How many fault injections were skipped because a similar one was run, and the results of a random sample of
+/// injections that was simulated in full to check that skipping misses no failure.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct SkippedInjections {
     /// The number of fault injections that were skipped because an equivalent one was run.
     pub left_out: u64,
-    /// The size of the cross-check: randomly chosen fault injections that were simulated to the end of the upgrade.
+    /// How many randomly chosen fault injections were simulated to the end of the upgrade, to check the skipping.
     pub checked: u64,
-    /// How many fault injections of the cross-check (see `checked`) made the upgrade fail.
+    /// How many of the `checked` fault injections (a random sample, simulated in full) made the upgrade fail.
     pub refuted: u64,
 }
 
-/// Injects each fault at each injection point, one per run. The result is partial if the time budget runs out or, with
-/// `fail_fast`, if a run fails.
+/// Tries each fault kind, target and injection time, with one fault per run. The result is partial if the time budget
+/// runs out or, with `fail_fast`, if a run fails.
 pub(in crate::prove) fn enumerate_single_faults(
     context: &SingleFaultContext<'_>,
     fail_fast: bool,
@@ -131,7 +131,7 @@ fn run_single_fault_batches(
     Ok(true)
 }
 
-/// Runs or loads one batch of single faults. Injections that produce the same run are simulated only once.
+/// Simulates one batch of single-fault runs, or loads its stored result. Duplicate injections are simulated once.
 pub(super) fn run_injection_batch(
     name: &str,
     context: &SingleFaultContext<'_>,

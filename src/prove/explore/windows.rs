@@ -1,6 +1,6 @@
 //! Measures for how long the upgrade is vulnerable to each kind of fault that has caused a violation.
 //!
-//! The enumerated injection points cluster around changes and share one seed, so they cannot measure a duration.
+//! The main search injects faults mostly around cluster changes and on one seed, so it cannot measure a duration.
 //! Instead, each kind is injected at evenly spread random times, each run with its own seed and target. The share of
 //! violating runs estimates the vulnerable share of the time.
 
@@ -17,20 +17,20 @@ use crate::prove::progress;
 use crate::prove::runs::batch::{BatchRunner, SearchFailure, aggregate_runs, none_if_timed_out};
 use crate::prove::runs::tally::{BatchResult, RunAggregator, RunTotals};
 
-/// The prefix of the names of the batches that measure when the upgrade is vulnerable to a fault.
+/// The name prefix of stored batches of runs that measure for how long during the upgrade a fault does harm.
 pub(crate) const VULNERABLE_WINDOW_BATCH_PREFIX: &str = "windows/";
 /// The number of simulation runs whose results are stored together.
 const FAULT_RUNS_PER_BATCH: u64 = 256;
 /// The fewest runs for each fault kind and class of target (control plane or other), whatever the run budget.
 const MIN_RUNS_PER_FAULT_CATEGORY: u64 = 24;
-/// The limit on violations whose vulnerable period is found by moving the fault earlier and later. That fallback is
-/// used for violations that none of the randomly timed faults reproduced.
+/// The most violations for which a known harmful fault is moved earlier and later, to find the period in which it does
+/// harm. This is needed only for violations that none of the randomly timed faults reproduced.
 const MAX_VULNERABLE_PERIOD_EDGE_SEARCHES: usize = 12;
 /// To find the period in which a fault is harmful, a harmful injection is moved earlier and later by these offsets, in
 /// milliseconds.
 const VULNERABLE_PERIOD_SEARCH_OFFSETS_MS: [u64; 6] = [250, 1_000, 4_000, 16_000, 64_000, 256_000];
-/// How many bisection steps refine each edge of a period in which a fault causes a violation. Three steps locate the
-/// edge to an eighth of the last search step.
+/// How many bisection steps locate the start and the end of the period in which a fault is harmful. Three steps narrow
+/// the gap between a harmful and a harmless injection time to an eighth.
 const VULNERABLE_PERIOD_EDGE_BISECTIONS: u32 = 3;
 
 pub(crate) struct VulnerableWindowOptions<'a> {
@@ -41,7 +41,7 @@ pub(crate) struct VulnerableWindowOptions<'a> {
     pub(crate) known_violations: &'a Violations,
     /// The time at which the fault-free upgrade ends, measured on one seed.
     pub(crate) upgrade_end: Time,
-    /// The total number of runs, which is shared equally among the fault categories that have caused a violation.
+    /// The budget of runs. It is split equally among the harmful combinations of fault kind and node role.
     pub(crate) total_runs: u64,
     /// The most runs for one [`FaultKindAndNodeRole`] (a fault kind, on either control-plane nodes or other targets).
     pub(crate) max_runs_per_stratum: u64,
@@ -127,7 +127,7 @@ fn sample_and_bisect_vulnerable_periods(
             .violation_group_for_key(&group.key)
             .map_or([group.worst.at_ns; 2], |found| found.between_ns);
         let length = last.max(group.worst.at_ns) - first.min(group.worst.at_ns);
-        // Injection times are whole milliseconds, so that is the shortest measurable vulnerable period.
+        // Faults are injected at whole milliseconds, so the period in which a fault is harmful is at least 1 ms long.
         windows.searched_durations.insert(group.key.clone(), Span::nanos(length).max(Span::millis(1)));
     }
     Ok(())
@@ -141,7 +141,8 @@ fn faults_in_category(targeted_faults: &[TargetedFault], stratum: &FaultKindAndN
     targeted_faults.iter().filter(belongs).copied().collect_vec()
 }
 
-/// Finds when a fault causes this violation: moves the worst run's fault earlier and later until it stops.
+/// Finds the period in which a fault causes this violation, by injecting it ever earlier and later until it is
+/// harmless.
 fn find_harmful_fault_time_bounds(
     options: &VulnerableWindowOptions<'_>,
     group: &ViolationGroup,

@@ -50,7 +50,7 @@ pub(crate) struct Problem {
 }
 
 impl Problem {
-    /// A problem that is not accepted and has no evidence.
+    /// Creates a problem that the user has not accepted, with no observations (such as lost requests) attached yet.
     pub(crate) fn new(subject: ProblemSubject, severity: Severity, causes: Vec<Cause>) -> Problem {
         let evidence = ObservedWorkloadProblems::default();
         Problem { subject, severity, causes, accepted: false, evidence, cluster_violation: None, runbook: None }
@@ -184,7 +184,8 @@ fn permanent_pdb_block_cause(index: &ScenarioIndex<'_>, app: AppId) -> Option<Ca
     }
 }
 
-/// The workload's outage or dropped requests, if they violate the scenario's limits or the scenario accepts them.
+/// Returns the workload's outage or dropped requests as a `Problem`, if they violate the scenario's limits or the user
+/// has accepted them. Otherwise returns `None`.
 fn traffic_problem(
     index: &ScenarioIndex<'_>,
     app: AppId,
@@ -205,8 +206,8 @@ fn traffic_problem(
         Vec::from_iter(evidence.ready_pods_if_unavailable.map(|_| unavailability_cause(index, app, evidence)));
     causes.extend(operators::quorum_loss_cause(index, app, evidence));
     let mut symptoms = evidence.symptoms.iter().map(|(symptom, _)| *symptom).collect_vec();
-    // Sort a lack of endpoints or targets first, so that it gives the main cause. An outage's other symptoms usually
-    // last only for its first seconds.
+    // The first symptom determines the main cause, so put "no endpoints" and "no healthy load balancer targets" first.
+    // An outage's other symptoms usually last only for its first seconds.
     symptoms.dyn_sort_by_key(|symptom| {
         !matches!(symptom, RequestFailureSymptom::NoEndpoints | RequestFailureSymptom::NoHealthyTargets)
     });

@@ -26,8 +26,8 @@ use crate::world::ids::AppId;
 /// every blocker that the manifests show, so further runs are for blockers that depend on where pods land.
 const MAX_RERUNS_WITHOUT_DRAIN_BLOCKERS: usize = 4;
 
-/// Adds the findings and the safe workloads to a finished run of `simulated`. `original_scenario` is the scenario as it
-/// was read, which knows where its workloads are defined.
+/// Stores in `finished`, a run of the scenario `simulated`, the problems found and the workloads that were unharmed.
+/// `original_scenario` is the unmodified input, which supplies the file and line of each workload.
 pub(super) fn add_findings(
     finished: &mut FinishedRun,
     simulated: &Scenario,
@@ -51,8 +51,8 @@ pub(super) fn add_findings(
         let again = match sim::run(&unblocked, finished.outcome.seed, RunOptions { progress: None, ..run_options }) {
             Ok(again) => again,
             Err(stopped @ RunError::Stopped { .. }) => return Err(stopped),
-            // If the run without the drain blockers cannot be simulated, keep the findings so far and report no error,
-            // because the user did not write that scenario.
+            // If the rerun in which the drain-blocking pods are made evictable cannot be simulated, keep the findings
+            // so far. Report no error, because the user did not write that scenario.
             Err(RunError::NeverHealthy(_) | RunError::Broken { .. }) => break,
         };
         problems = diagnose_problems(&ScenarioIndex::new(&unblocked), &again.outcome);
@@ -77,8 +77,8 @@ fn unaccepted_drain_blockers(problems: &[Problem]) -> impl Iterator<Item = AppId
     problems.iter().filter(|problem| !problem.accepted).filter_map(Problem::workload_blocking_upgrade)
 }
 
-/// One accepted problem for each workload that the user allows to block drains. No run shows these problems, because
-/// the workloads' eviction blockers are removed when the scenario is read.
+/// Returns a problem, marked as accepted, for each workload that the user allows to block drains. No run shows these
+/// problems, because the pods of these workloads are made evictable when the scenario is loaded.
 fn user_accepted_drain_block_problems(scenario: &Scenario) -> impl Iterator<Item = Problem> {
     scenario.accepted_findings().filter(|(_, severity)| *severity == Severity::Blocks).map(|(app, severity)| Problem {
         accepted: true,
@@ -86,7 +86,8 @@ fn user_accepted_drain_block_problems(scenario: &Scenario) -> impl Iterator<Item
     })
 }
 
-/// Collects the findings of a run and of the additional runs in which its drain blockers are removed.
+/// Collects the problems to report from a run and, if a drain was blocked, from reruns in which the blocking pods are
+/// made evictable.
 struct FindingCollector<'a> {
     index: &'a ScenarioIndex<'a>,
     original_scenario: &'a Scenario,
@@ -117,14 +118,14 @@ impl FindingCollector<'_> {
                 problems.push(Problem { accepted: true, ..problem });
             }
         }
-        // Restore `subjects` afterwards, so that these DNS servers do not count as reported. A later run without the
-        // drain blockers may show a worse problem for them.
+        // Restore `subjects` (the workloads already reported) afterwards, so that these DNS servers can be reported
+        // again. A rerun of a blocked upgrade may show a worse problem for them than delayed queries.
         let subjects = self.subjects.clone();
         self.add_problems(&problems, run, false);
         self.subjects = subjects;
     }
 
-    /// The workloads with clients that a run did not harm; `None` if its upgrade did not complete.
+    /// Returns the workloads that receive requests and had no problem in `run`. `None` if the upgrade did not complete.
     fn workloads_without_problems(&self, run: &FinishedRun) -> Option<Vec<AppId>> {
         let is_harmed = |app: &AppId| {
             self.subjects.contains(&ProblemSubject::Workload(*app))

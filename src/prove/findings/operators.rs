@@ -99,7 +99,8 @@ pub(super) fn quorum_loss_cause(
     })
 }
 
-/// The root cause of failed requests to a replicated application, if it lies in replication, as in a leader change.
+/// Returns the root cause of failed requests to a replicated application, such as a database, if the cause is specific
+/// to replication, such as a leader change. Otherwise returns `None`.
 pub(super) fn request_failure_cause(
     index: &ScenarioIndex<'_>,
     app: AppId,
@@ -134,7 +135,8 @@ pub(super) fn request_failure_cause(
     }
 }
 
-/// Evidence for a problem of a replicated application or an eviction webhook. `None` for other problems.
+/// Returns explanatory details for a problem of a replicated application or an eviction webhook, such as whose
+/// evictions the webhook denies. `None` for other problems.
 pub(super) fn operator_problem_evidence(index: &ScenarioIndex<'_>, app: AppId, problem: &Problem) -> Option<String> {
     let cause = *problem.causes.first()?;
     if cause == Cause::EvictionDenied {

@@ -1,4 +1,4 @@
-//! Puts a diagnosed problem into words.
+//! Turns a diagnosed upgrade problem into the text shown to the user: headline, details and chain of causes.
 
 use super::{Problem, ProblemSubject};
 use crate::base::words::{counted, format_duration, listed};
@@ -19,8 +19,8 @@ pub(super) const PDB_INVARIANT: &str = "budget";
 /// Source: kubernetes `pkg/controller/volume/attachdetach`, `ReconcilerMaxWaitForUnmountDuration`.
 const FORCED_DETACH_TIMEOUT: Span = Span::mins(6);
 
-/// Builds a problem's finding. `original_scenario` is the scenario as it was read, which knows where its workloads are
-/// defined. A workload's causal chain is empty without a `trace`.
+/// Builds the user-facing report (`Finding`) of a problem. `original_scenario` is the unmodified input, which supplies
+/// the file and line of each workload. Without a `trace`, a workload's chain of causes is left empty.
 pub(crate) fn describe_problem(
     index: &ScenarioIndex<'_>,
     original_scenario: &Scenario,
@@ -90,7 +90,8 @@ fn violated_invariant(problem: &Problem) -> &str {
     }
 }
 
-/// The period without a Ready pod, if the problem is an outage in which the workload lacked Ready pods or targets.
+/// Returns the period in which the workload had no Ready pod, if the problem is an outage for lack of Ready pods or
+/// healthy load balancer targets.
 fn downtime_of_outage(problem: &Problem) -> Option<&WorkloadDowntime> {
     let evidence = &problem.evidence;
     let lacked_pods = evidence.ready_pods_if_unavailable.is_some()

@@ -141,7 +141,8 @@ pub(in crate::prove) fn build_counterexample(
 /// The scenario's TOML table with these faults appended and its pass criteria (`[objective]`) written out.
 pub fn with_faults(scenario: &Scenario, faults: &[FaultKeys]) -> Table {
     let mut table = scenario.table.clone();
-    // Remove the scenario's list of assumed values, so that a replay uses those values without testing alternatives.
+    // Remove the `[assumed]` table, which marks settings as guessed, so that a replay does not try other values for
+    // them.
     edit::remove_value_at_path(&mut table, &edit::key_path(&[crate::scenario::assumed::ASSUMED_TABLE_KEY]));
     edit::set_key(&mut table, "name", edit::string_value(&scenario.name));
     edit::set_key(&mut table, "objective", pass_criteria_table(scenario));

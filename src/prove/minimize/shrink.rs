@@ -1,8 +1,8 @@
 //! Minimizes a failing run: fewer and simpler faults, a smaller cluster, less load and rounder times.
 //!
 //! A smaller run is accepted only if it shows the same problem. It must violate the same invariant through the same
-//! causes, and do more harm than its faults do without an upgrade. If the original holds without the faults, so must
-//! the smaller run.
+//! causes, and do more harm than its faults do without an upgrade. If the original run passes once its faults are
+//! removed, so must the smaller run.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -52,7 +52,7 @@ pub(crate) struct FailingRun<'a> {
     pub(crate) extensions: &'a Extensions,
     pub(crate) seed: u64,
     pub(crate) invariant: &'a str,
-    /// The number of faults in the original scenario. They precede the proof's faults and are never changed.
+    /// How many faults the user's scenario defines. They precede those that the search added, and are never changed.
     pub(crate) scenario_faults: usize,
 }
 
@@ -142,8 +142,8 @@ impl<'s> Minimizer<'s> {
         self.target_invariant_violation(&failing_run.outcome).map(|reason| explain::reason(failing_run, reason))
     }
 
-    /// The runbook lines that are blamed for the run's violation and for its incomplete upgrade. Minimization must keep
-    /// both, and removing a node that the runbook names could change them.
+    /// The runbook commands that caused the run's invariant violation and that blocked its upgrade. A smaller scenario
+    /// must fail at the same commands, which removing a node that the runbook names could change.
     fn blamed_runbook_lines(&self, outcome: &Outcome) -> [Option<RunbookLine>; 2] {
         let upgrade = &outcome.upgrade;
         [
@@ -157,7 +157,7 @@ impl<'s> Minimizer<'s> {
         self.target_invariant_violation(&finished.outcome).map(told).unwrap_or_default()
     }
 
-    /// The violation of the invariant being minimized, if the outcome has one.
+    /// The violation in `outcome` of the invariant that the original failing run violated, if there is one.
     fn target_invariant_violation<'o>(&self, outcome: &'o Outcome) -> Option<&'o Reason> {
         outcome
             .reasons
@@ -270,8 +270,8 @@ impl<'s> Minimizer<'s> {
         Ok(true)
     }
 
-    /// Merges the last minimization step into an earlier one for the same key, to report only the first and final
-    /// value.
+    /// Merges the latest change of setting `key` with an earlier one, so that the report says `1 instead of 8` rather
+    /// than listing every step.
     fn merge_last_simplification(&mut self, key: &str) {
         let Some((last, before)) = self.applied_steps.split_last() else { return };
         let Some(place) = before.iter().position(|what| what.starts_with(key)) else { return };

@@ -24,9 +24,9 @@ use crate::sim::{self, RunOptions};
 const MAX_RUNS_TO_DIAGNOSE_FAULTS: usize = 32;
 /// The most flaws (avoidable harm from faults) for which a proof tests fixes. `advise --faults 1` covers all flaws.
 const MAX_FLAWS_TO_TEST_FIXES_FOR: usize = 4;
-/// The most candidate fixes tested in one fault search. Each test takes about as long as injecting one fault kind.
+/// The most candidate fixes that are tested after a fault search. Each test repeats the search for one fault kind.
 const MAX_CANDIDATE_FIXES: usize = 6;
-/// How many suggested changes are stacked, one after another, to fix one flaw (avoidable harm from a fault).
+/// The most suggested remedies that are combined into one fix. Another is added as long as the fault still does harm.
 const MAX_STACKED_REMEDIES_PER_FIX: usize = 3;
 /// The number of random seeds that a quick fault search samples besides its systematic fault injections.
 const QUICK_PROOF_SEEDS: u64 = 8;
@@ -57,8 +57,8 @@ pub(crate) fn diagnose_each_fault_harm(
     Ok(all)
 }
 
-/// Selects, from the `problems` of a replayed run, the one that explains `flaw` (avoidable harm from a fault). Its
-/// causes are narrowed to weaknesses of the upgrade plan, without the fault's direct effects.
+/// Selects the diagnosed problem that explains `flaw` (avoidable harm from a fault). Keeps only the causes that the
+/// user can fix, such as a missing spare replica, and drops the fault's direct effects.
 fn problem_explaining_flaw(flaw: &Risk, problems: &[Problem], index: &ScenarioIndex<'_>) -> Option<Problem> {
     let example = &flaw.example;
     let is_named = |problem: &&Problem| match (&problem.subject, &example.workload) {
@@ -69,14 +69,14 @@ fn problem_explaining_flaw(flaw: &Risk, problems: &[Problem], index: &ScenarioIn
         }
         (ProblemSubject::Cluster(_), Some(_)) => false,
     };
-    // If no problem names the harmed workload, take the workload with the longest time at risk of dropping requests. It
-    // may be a proxy in front of the harmed one.
+    // If no diagnosed problem is about the harmed workload, fall back to the workload that was at risk of dropping
+    // requests for longest. It may be a proxy in front of the harmed one.
     let worst =
         || problems.iter().filter(|it| it.subject.workload().is_some()).max_by_key(|it| it.evidence.time_at_risk);
     let mut problem = problems.iter().find(is_named).or_else(worst)?.clone();
     let has = |causes: &[Cause]| problem.causes.iter().any(|cause| causes.contains(cause));
-    // A fault on a control-plane node that hosts none of the workload's pods leaves those pods running. They can then
-    // only have become NotReady because their kubelets lost the API server.
+    // If the workload cannot run on control-plane nodes, a control-plane fault does not hit its pods. They can then
+    // become NotReady only because their kubelets lost the connection to the API server.
     let avoids_control_plane = |app| !index.scenario.layout.node_group_allows_workload(&index.scenario.spec, app, None);
     let kubelets_lost_api = flaw.control_plane
         && problem.evidence.downtime.as_ref().is_some_and(WorkloadDowntime::was_readiness_failure_only)
@@ -144,8 +144,8 @@ struct FixProofCacheKey {
     needs_sampling: bool,
 }
 
-/// Tests scenario changes against avoidable harm from a fault. Each test takes the fault kind from the run with the
-/// worst harm, and injects it at every candidate time.
+/// Tests whether a scenario change, such as an extra replica, prevents the harm from a fault. Each test searches the
+/// changed scenario again with the fault kind that did the worst harm.
 struct FixTester<'a, 'w> {
     scenario: &'a Scenario,
     proof_options: &'a ProveOptions,
@@ -199,8 +199,8 @@ impl FixTester<'_, '_> {
                 self.remaining_risks_by_fix.insert(key.clone(), found);
             }
             let Some(Some(remaining)) = self.remaining_risks_by_fix.get(&key) else { break };
-            // Compare two flaws by invariant, workload and fault target, but not by metric. A fix that only turns a
-            // total outage into dropped requests has not removed the flaw.
+            // Treat two results as the same harm if they agree in invariant, workload and whether the fault hit the
+            // control plane. A fix that only turns a total outage into dropped requests has not removed the harm.
             let is_same = |other: &Risk| {
                 (&other.example.invariant, &other.example.workload, other.control_plane)
                     == (&flaw.example.invariant, &flaw.example.workload, flaw.control_plane)
@@ -228,7 +228,7 @@ pub(crate) fn quick_proof_options(kinds: Vec<&'static FaultEntry>) -> ProveOptio
     ProveOptions { kinds, seeds: QUICK_PROOF_SEEDS, statics: false, ..ProveOptions::default() }
 }
 
-/// Whether the search has injected single faults at all their candidate times.
+/// Whether the search finished its runs with one fault each, rather than stopping before or during them.
 fn tested_all_single_faults(proof: &Proof) -> bool {
     proof.stages.get(1).is_some_and(|stage| stage.complete)
 }
@@ -245,7 +245,7 @@ pub(crate) fn search_faults_for_flaws_only(
     search_for_violation(scenario, options, SearchMode::to_depth(FaultAnalysisDepth::ClassifyHarm), &mut exec)
 }
 
-/// The problems behind the flaws (avoidable harm from faults) of a proof.
+/// Replays the runs in which a fault did avoidable harm, and returns the problem that was diagnosed for each harm.
 pub(crate) fn diagnose_fault_harms(
     scenario: &Scenario,
     options: &ProveOptions,

@@ -1,5 +1,5 @@
-//! The entry points of a proof (a search over seeds and faults). They run its stages, apply the scenario's assumed
-//! values to the verdict, and add causes and fixes.
+//! The entry points of `rollproof prove`, a search over seeds and faults. They run the search, check whether the
+//! verdict depends on settings that were guessed, and add the causes and fixes of the harm found.
 
 use std::sync::atomic::AtomicBool;
 
@@ -33,7 +33,8 @@ pub enum SearchVersion {
     /// Search version 2: with `--fail-fast`, single faults are injected after only a few fault-free seeds. A run that
     /// loses requests is stopped when its fault ends.
     Second = 2,
-    /// Search version 3: like version 2, but a run ends when the cluster has recovered from all its faults.
+    /// Search version 3: with `--fail-fast`, single faults are injected after only a few fault-free seeds. A run ends
+    /// when the cluster has recovered from all its faults.
     Third = 3,
 }
 
@@ -50,7 +51,7 @@ pub fn prove(scenario: &Scenario, options: &ProveOptions, exec: &mut ExecOptions
     prove_within(scenario, options, SearchOptions::default(), exec)
 }
 
-/// Searches seeds and faults like [`prove`], with options for coverage, early termination and sharding.
+/// Searches seeds and faults like [`prove`], but can try every fault, stop at the first failure or run one shard.
 ///
 /// # Errors
 /// Fails if a run cannot be completed.
@@ -85,7 +86,7 @@ pub(crate) fn prove_without_counterexample(
     prove_in_mode(scenario, options, SearchMode::to_depth(FaultAnalysisDepth::ClassifyHarm), exec)
 }
 
-/// Searches seeds and faults like [`prove`], with the coverage and the depth of analysis that `mode` selects.
+/// Searches seeds and faults like [`prove`]. `mode` selects which faults are tried and how far failures are analyzed.
 pub(in crate::prove) fn prove_in_mode(
     scenario: &Scenario,
     options: &ProveOptions,
@@ -99,7 +100,7 @@ pub(in crate::prove) fn prove_in_mode(
     })?;
     let effective = review.scenario_to_simulate(scenario);
     let mut proof = search_for_violation(&effective, options, mode, exec)?;
-    // A shard runs only part of the search and has no verdict, so there is nothing to test the assumed values against.
+    // A shard has no verdict of its own, so do not check whether the verdict depends on guessed settings.
     if mode.options.part.is_some() {
         return Ok(proof);
     }
@@ -137,8 +138,8 @@ pub(in crate::prove) fn prove_in_mode(
     Ok(proof)
 }
 
-/// Calls `run` with the cancellation flag. If the time budget cancels it, calls `run` again without the flag. These few
-/// final runs must always finish, so that `rollproof verify` reaches the same verdict.
+/// Calls `run` so that the user can cancel it but the time limit cannot: after a timeout, it is called again without
+/// the stop flag. These few runs must finish, so that `rollproof verify` reaches the same verdict.
 fn run_to_completion_even_if_out_of_time<T>(
     stop: &AtomicBool,
     is_out_of_time: &dyn Fn() -> bool,

@@ -1,5 +1,5 @@
-//! Runs the stages of a proof (a search over seeds and faults): seeds without faults, single faults, pairs of faults
-//! and seeds with random faults. The scenario's assumed values are taken as given.
+//! Runs the stages of a search over seeds and faults: runs without faults, with one fault, with two faults and with
+//! random faults. Settings that were guessed because the manifests omit them are not varied here.
 
 use super::summary::{summary_sentence, unfired_fault_hints};
 use crate::base::{Collect, Time};
@@ -33,12 +33,12 @@ use crate::sim::caveats::Caveats;
 use crate::sim::outcome::{ScenarioId, Verdict};
 use crate::statistics::sequential::{RateTest, TrialCounts};
 
-/// About how many fault-free seeds run before the first faults if faults are injected early. That happens with
-/// `--fail-fast`, and when a large cluster is first tested with a sample of faults.
+/// About how many seeds run without faults before the search starts to inject faults. Applies only with `--fail-fast`
+/// or an initial sample of faults; otherwise all fault-free seeds run first.
 const INITIAL_FAULT_FREE_SEEDS: u64 = 32;
 
-/// The runs that measure when the upgrade is vulnerable may use one in this many of the simulation events that the rest
-/// of the search used.
+/// Limits the cost of measuring for how long a fault is harmful. Those runs get a budget of the simulation events that
+/// the search has used so far, divided by this number.
 const VULNERABLE_PERIOD_EVENT_BUDGET_DIVISOR: u64 = 12;
 
 /// How far a search over seeds and faults analyzes the failures that it finds. Each level includes the previous ones.
@@ -46,15 +46,15 @@ const VULNERABLE_PERIOD_EVENT_BUDGET_DIVISOR: u64 = 12;
 pub(in crate::prove) enum FaultAnalysisDepth {
     /// Only find the harm that injected faults do, and classify it as avoidable or unavoidable.
     ClassifyHarm,
-    /// Also measure for how long during the upgrade a fault can cause each kind of harm.
+    /// Classify the harm from faults, and measure for how long during the upgrade a fault can cause each kind of harm.
     VulnerableWindows,
     /// Also build a counterexample: a minimal scenario that reproduces the first failing run.
     Counterexample,
-    /// Also test scenario changes that remove the avoidable harm from faults.
+    /// Do the full analysis, and test which scenario changes prevent the avoidable harm from faults.
     Fixes,
 }
 
-/// How a search covers the fault injections, and how much it analyzes the failures that it finds.
+/// Which fault injections a search simulates, and how far it analyzes the failures that it finds.
 #[derive(Clone, Copy)]
 pub(in crate::prove) struct SearchMode {
     pub(in crate::prove) options: SearchOptions,
@@ -63,7 +63,7 @@ pub(in crate::prove) struct SearchMode {
 }
 
 impl SearchMode {
-    /// The default coverage, without an initial sample of faults.
+    /// A full search with default options, which analyzes the failures that it finds as far as `depth`.
     pub(in crate::prove) fn to_depth(depth: FaultAnalysisDepth) -> SearchMode {
         SearchMode { options: SearchOptions::default(), screening: SampleFaultsBeforeFullSearch::Disabled, depth }
     }
@@ -80,7 +80,7 @@ struct ProofSearch<'a, 'w> {
     scenario: &'a Scenario,
     options: &'a ProveOptions,
     mode: SearchMode,
-    /// The first entry is for one fault per run, the next for two, and so on.
+    /// The scenario and harm classifier for each number of faults per run. Index 0 is for one fault, index 1 for two.
     setups: &'a [FaultCountSetup],
     targeted_faults: &'a [TargetedFault],
     /// Whether the cluster was large enough to try a sample of single faults before the full search.
@@ -98,7 +98,7 @@ struct ProofSearch<'a, 'w> {
     runner: BatchRunner<'a, 'w>,
 }
 
-/// Searches seeds and faults for an invariant violation, without varying the scenario's assumed values.
+/// Searches seeds and faults for an invariant violation. Does not test other values for settings that were guessed.
 pub(in crate::prove) fn search_for_violation(
     scenario: &Scenario,
     options: &ProveOptions,
@@ -248,7 +248,7 @@ impl<'a> ProofSearch<'a, '_> {
         Ok(())
     }
 
-    /// Injects pairs of faults. Only the kinds in [`FaultSet::Core`] are used, which are few enough to enumerate.
+    /// Injects pairs of faults. Uses only the few kinds in [`FaultSet::Core`], to keep the number of pairs manageable.
     fn inject_fault_pairs(&mut self) -> Result<(), SearchFailure> {
         let core_faults = self.targeted_faults.iter().filter(|it| it.kind.set == FaultSet::Core).copied().collect_vec();
         if !core_faults.is_empty() {
@@ -293,7 +293,8 @@ impl<'a> ProofSearch<'a, '_> {
     fn measure_vulnerable_windows(&mut self) -> Result<(), SearchFailure> {
         let (Some((_, end)), Some(setup)) = (self.upgrade_period, self.setups.first()) else { return Ok(()) };
         let is_cut_short = self.stopped_after_screening || self.mode.options.fail_fast && self.is_refuted();
-        // A shard sees only some of the violations, so the vulnerable periods are measured when the shards are merged.
+        // Skip this in a shard, which sees only some violations. The harmful periods are measured when shards are
+        // merged.
         if self.mode.options.part.is_some() || is_cut_short || self.stages[0].tally.refuted > 0 {
             return Ok(());
         }
@@ -331,8 +332,8 @@ impl<'a> ProofSearch<'a, '_> {
         counterexample::build_counterexample(self.scenario, adjusted, classifier, run, minimize, &self.runner).map(Some)
     }
 
-    /// The violations found so far, without duplicates. Excludes the runs that only validate early stopping, and the
-    /// initial sample of faults if the full search repeats it.
+    /// The invariant violations found so far. To count each only once, omits the runs that repeat a fault injection:
+    /// the re-runs that test early stopping, and the initial sample of faults if the full search followed it.
     fn violations_so_far(&self) -> Violations {
         let is_repeated = |batch: &str| batch.starts_with(FAULT_SAMPLE_BATCH_PREFIX) && !self.stopped_after_screening;
         self.runner
@@ -341,8 +342,8 @@ impl<'a> ProofSearch<'a, '_> {
 
     fn fault_risks(&self) -> Risks {
         let found = self.violations_so_far();
-        // The chart of risks over time shows the seed on which faults were injected systematically. Take points from
-        // other seeds only for fault kinds that have none on this seed.
+        // The chart of harm over time should show one seed: the one on which faults were injected systematically. Add
+        // points from other seeds only for fault kinds that did no harm on that seed.
         let enumerated = self.runner.violations_of_batches(|batch| match self.stopped_after_screening {
             true => batch.starts_with(FAULT_SAMPLE_BATCH_PREFIX),
             false => {

@@ -1,6 +1,6 @@
 //! The scenario keys that suggested fixes change, each with its effect and its cost.
 
-/// A scenario key that a remedy may change.
+/// A scenario setting that a suggested fix may change, such as `replicas`, with the change's benefit and drawback.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct TunableSetting {
     /// The name of the scenario key, without the path of its TOML table.
@@ -45,8 +45,8 @@ impl TunableSetting {
     }
 }
 
-/// Stands in for the manifest field of a change to an operator-managed workload. The change's summary names the real
-/// field of the custom resource.
+/// The text reported in place of a manifest field path when a fix must be made in an operator's custom resource. The
+/// fix's summary names the actual field.
 pub(crate) const CUSTOM_RESOURCE_FIELD_PLACEHOLDER: &str = "a field of the operator's custom resource";
 
 pub(crate) const REPLICAS_SETTING: TunableSetting = TunableSetting {
@@ -73,7 +73,7 @@ pub(crate) const PDB_SETTING: TunableSetting = TunableSetting {
     cost: "node drains may take longer",
     manifest_field: "PodDisruptionBudget spec.maxUnavailable",
 };
-/// The tunable setting of a `[[budget]]`, a PodDisruptionBudget that selects several workloads.
+/// The `maxUnavailable` setting of a PodDisruptionBudget that selects several workloads (a `[[budget]]` table).
 pub(crate) const SHARED_PDB_SETTING: TunableSetting = TunableSetting { key: "max_unavailable", ..PDB_SETTING };
 pub(crate) const PRE_STOP_SETTING: TunableSetting = TunableSetting {
     key: "pre_stop",
@@ -228,7 +228,7 @@ pub(crate) const API_LB_UNHEALTHY_SERVER_ACTION_SETTING: TunableSetting = Tunabl
     manifest_field: "",
 };
 
-/// The settings that advice can change in an `[app.NAME]` table.
+/// The workload settings (keys of a scenario's `[app.NAME]` table) that suggested fixes can change.
 pub(crate) const TUNABLE_WORKLOAD_SETTINGS: &[TunableSetting] = &[
     REPLICAS_SETTING,
     HPA_MIN_SETTING,

@@ -11,7 +11,7 @@ const NODE_CAPACITY_HEADROOM_PERCENT: u64 = 20;
 /// The fewest control-plane nodes with which etcd keeps its quorum while one node is upgraded.
 const CONTROL_PLANE_NODES_MIN: u32 = 3;
 
-/// The purpose of a change to the strategy's settings.
+/// What a suggested change to the upgrade tool's settings should achieve, such as upgrading one node at a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum StrategyGoal {
     OneWorkerAtATime,
@@ -19,7 +19,7 @@ pub(super) enum StrategyGoal {
     /// Add a node before draining one.
     Surge,
     LongerDrainTimeout,
-    /// Drain nodes, and use the Eviction API for it.
+    /// Drain nodes through the Eviction API, so that PodDisruptionBudgets are respected.
     UseEvictionApi,
     /// Wait between draining a node and stopping it.
     PostDrainDelay,
@@ -27,7 +27,7 @@ pub(super) enum StrategyGoal {
     IgnoreDaemonSets,
 }
 
-/// How to change a strategy setting in a suggested fix, such as lowering it to 1.
+/// How a suggested fix changes a setting of the upgrade tool, such as lowering `max_unavailable` to 1.
 #[derive(Clone, Copy)]
 enum SuggestedValue {
     Flag(bool),
@@ -41,10 +41,9 @@ enum SuggestedValue {
     TimeoutSecs(u64),
 }
 
-/// The strategy settings that a cluster administrator controls, each with its purpose and suggested value. Settings
-/// that only describe a provider's behaviour, such as the EKS `eviction_limit` or the GKE `drain_limit`, are
-/// deliberately absent. The durations are estimates; the delay exceeds the slowest deregistration among the load
-/// balancer presets.
+/// The upgrade tool settings that a fix can suggest, each with its purpose and suggested value. Settings that an
+/// administrator cannot change, such as the EKS `eviction_limit` or the GKE `drain_limit`, are deliberately absent. The
+/// durations are estimates. The delay after a drain is longer than any load balancer preset takes to deregister a node.
 const SUGGESTED_STRATEGY_SETTINGS: [(StrategyGoal, &str, SuggestedValue); 22] = [
     (StrategyGoal::OneWorkerAtATime, "max_unavailable", SuggestedValue::LowerToOne),
     (StrategyGoal::OneWorkerAtATime, "workers_at_once", SuggestedValue::LowerToOne),
@@ -132,7 +131,8 @@ impl ScenarioIndex<'_> {
             .then(|| change::CONTROL_PLANE_NODES_SETTING.change_to("cluster", nodes, summary))
     }
 
-    /// The suggested strategy settings for `purpose` that the strategy offers and the scenario does not have yet.
+    /// Returns changes to the upgrade tool's settings that achieve `purpose`, such as `max_unavailable = 1`. Skips
+    /// settings that the tool lacks or that already have a suitable value.
     pub(super) fn strategy_changes_toward(&self, purpose: StrategyGoal) -> Vec<SettingChange> {
         let change = |(_, key, target): &(StrategyGoal, &'static str, SuggestedValue)| {
             let value = self.new_strategy_value_toml(key, *target)?;
@@ -172,7 +172,8 @@ impl ScenarioIndex<'_> {
         }
     }
 
-    /// Adds at least one node to the first pool that allows the workload, enough to fit all pods during a drain.
+    /// Suggests adding enough nodes (at least one) for all pods to fit during a drain. They go in the first node pool
+    /// on which the workload can run.
     pub(crate) fn grow_node_pool_change(&self, app: Option<AppId>) -> Option<SettingChange> {
         let spec = &self.scenario.spec;
         let allows =

@@ -1,7 +1,8 @@
-//! The table of fixes, by root cause. Findings and `check` print its entries, and `advise` tests them.
+//! Maps each root cause of an upgrade problem to its fix. `rollproof run` and `rollproof check` print these fixes, and
+//! `rollproof advise` tests them by simulation.
 //!
-//! Remedies follow standard practice rather than what merely passes the simulation. For example, a single replica gets
-//! a second replica, although a long enough preStop sleep would often outlast the start of its replacement.
+//! Fixes follow standard practice rather than what merely passes the simulation. For example, a single replica gets a
+//! second replica, although a long enough preStop sleep would often outlast the start of its replacement.
 
 mod cause;
 pub(super) mod change;
@@ -223,7 +224,8 @@ impl ScenarioIndex<'_> {
     }
 }
 
-/// The root causes whose fix needs a decision that only the workload's or cluster's owner can make.
+/// The fix instructions for root causes that cannot be fixed automatically, because the workload's or cluster's owner
+/// must decide what to do.
 const MANUAL_FIXES: &[(Cause, &str)] = &[
     (Cause::NoSpareAppMember, "run five members, or keep two more copies of the data than a write needs"),
     (Cause::PdbOverlap, "change the selectors so that only one PodDisruptionBudget selects each pod"),

@@ -1,4 +1,5 @@
-//! Causes and changes that concern cluster DNS, cached pod addresses and announced Service addresses.
+//! Diagnoses and suggests fixes for request failures that involve cluster DNS, pod IPs cached by clients, or a
+//! Service's virtual IP that is announced over layer 2, as by MetalLB.
 
 use super::change::{self, SettingChange};
 use super::cluster::StrategyGoal;
@@ -12,10 +13,11 @@ use crate::world::spec::{ExternalPolicy, L2Announcement};
 /// The shortest lameduck period to suggest, in seconds. Source: kubernetes
 /// `cmd/kubeadm/app/phases/addons/dns/manifests.go`.
 const LAMEDUCK_MIN_S: u64 = 5;
-/// The readiness probe period to suggest for a DNS server. With a failure threshold of 1, a terminating pod becomes
-/// unready 3 s before a 5 s lameduck period ends. An estimate.
+/// The readiness probe period to suggest for a DNS server such as CoreDNS. With a failure threshold of 1, a terminating
+/// pod then becomes unready at least 3 s before its 5 s shutdown delay (`lameduck`) ends. An estimate.
 const DNS_PROBE_PERIOD: Span = Span::secs(2);
-/// The longest client DNS cache interval for which a preStop sleep is suggested to outlast it. An estimate.
+/// If clients cache pod IPs from DNS for at most this long, the suggested fix is a preStop sleep longer than the cache
+/// time. For longer cache times, no such sleep is suggested. An estimate.
 const MAX_ADDRESS_CACHE_TTL_FOR_PRE_STOP: Span = Span::mins(2);
 
 impl ScenarioIndex<'_> {
@@ -69,7 +71,8 @@ impl ScenarioIndex<'_> {
         .find_map(|(applies, cause)| applies.then_some(cause))
     }
 
-    /// A lameduck period of at least `seconds`, with the grace period that it needs.
+    /// Returns the changes that set CoreDNS's shutdown delay (`lameduck`) to at least `seconds`, and raise the
+    /// termination grace period to fit it. Empty if the delay is already that long.
     pub(super) fn lameduck_changes(&self, app: AppId, seconds: u64) -> Vec<SettingChange> {
         let seconds = seconds.max(LAMEDUCK_MIN_S);
         if self.scenario.layout.network.lameduck_duration(app) >= Span::secs(seconds) {
@@ -93,7 +96,7 @@ impl ScenarioIndex<'_> {
             .with_alternative(self.lameduck_changes(app, doubled))
     }
 
-    /// The remedy for queries that conntrack entries send to a DNS pod after it has exited.
+    /// The fix for DNS queries that stale conntrack entries keep sending to a DNS pod after it has exited.
     pub(super) fn stale_conntrack_remedy(&self, app: AppId) -> Remedy {
         let remedy = Remedy::with_only_manual_steps(
             "use a readiness probe that fails within the lameduck period, such as CoreDNS's /ready, or run NodeLocal \
@@ -114,8 +117,8 @@ impl ScenarioIndex<'_> {
             .with_best_practice_changes(self.lameduck_changes(app, LAMEDUCK_MIN_S))
     }
 
-    /// The remedy for clients whose cached pod addresses all stop answering. A pod that keeps serving for one cache
-    /// interval after it has left DNS outlasts every cached copy of its address.
+    /// The fix for clients that cache pod IPs from DNS and keep using them after all those pods have stopped. It adds a
+    /// preStop sleep, so that a pod keeps serving until every cached copy of its IP has expired.
     pub(super) fn cached_addresses_remedy(&self, app: AppId) -> Remedy {
         let interval =
             self.client_dns_cache_interval(app).filter(|interval| *interval <= MAX_ADDRESS_CACHE_TTL_FOR_PRE_STOP);

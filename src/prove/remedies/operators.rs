@@ -1,5 +1,5 @@
-//! Remedies for replicated applications, such as databases. Also limits the remedies for an operator-managed workload
-//! to the fields of its custom resource.
+//! Suggested fixes for replicated applications, such as databases. For a workload that an operator manages, it keeps
+//! only the fixes that can be made through the operator's custom resource.
 
 use super::change::{self, SettingChange, TunableSetting};
 use super::cluster::StrategyGoal;
@@ -12,10 +12,11 @@ use crate::world::spec::{
     ReplicatedApp, worst_case_time,
 };
 
-/// A suggested delay is this many times a replicated application's simulated catch-up or leader change time, because
-/// the real time is not known exactly. An estimate.
+/// A suggested delay, such as a readiness probe's initial delay, is this many times the simulated duration of a
+/// replica's catch-up or a leader change. The real duration is not known exactly. An estimate.
 const SUGGESTED_DELAY_SAFETY_FACTOR: u64 = 2;
-/// The shortest delay to suggest in a fix, in seconds. An estimate that covers start-up and endpoint updates.
+/// The shortest delay, in seconds, to suggest as a wait for a replica's catch-up or a leader change. An estimate that
+/// covers pod start-up and endpoint updates.
 const MIN_SUGGESTED_DELAY_S: u64 = 30;
 /// The minimum number of voters or data copies that leaves a majority when one is down.
 const MIN_REPLICATED_APP_MEMBERS: u32 = 3;
@@ -40,7 +41,8 @@ impl<'p> ScenarioIndex<'p> {
         self.scenario.layout.operators.pdb_of(app) != OperatorPdbPolicy::None
     }
 
-    /// Whether an operator turns one more replica into a member that can take over from the leader.
+    /// Whether scaling up the workload adds a failover candidate: it is a replicated application with a leader, and an
+    /// operator manages its replicas.
     pub(super) fn operator_adds_members(&self, app: AppId) -> bool {
         let is_managed = self
             .managing_custom_resource(app)
@@ -55,7 +57,7 @@ impl<'p> ScenarioIndex<'p> {
         })
     }
 
-    /// The remedy for a cause that concerns a replicated application or its operator.
+    /// The fix for a problem with a replicated application or its operator, such as lost quorum or denied evictions.
     pub(super) fn operator_remedy(&self, app: AppId, cause: Cause) -> Remedy {
         let longer_timeout = || self.strategy_changes_toward(StrategyGoal::LongerDrainTimeout);
         let Some(application) = self.replicated_application(app).filter(|_| cause != Cause::EvictionDenied) else {
@@ -198,8 +200,9 @@ impl<'p> ScenarioIndex<'p> {
         .with_alternative(changes)
     }
 
-    /// Adapts `remedy` if an operator manages the workload `app`. Removes the changes that the operator would undo or
-    /// that would clash with its PodDisruptionBudgets. The other changes get the name of the custom resource's field.
+    /// If an operator manages the workload `app`, drops the suggested changes that the operator would undo or that
+    /// would clash with its PodDisruptionBudgets. The remaining changes are reworded to name the custom resource field
+    /// to edit.
     pub(super) fn adapt_remedy_to_operator_workload(&self, app: AppId, remedy: Remedy) -> Remedy {
         if self.managing_custom_resource(app).is_none() && !self.has_operator_pdb(app) {
             return remedy;

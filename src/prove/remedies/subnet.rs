@@ -7,8 +7,8 @@ use crate::world::spec::Subnet;
 
 /// The addresses that AWS and Azure reserve in every subnet.
 const RESERVED_ADDRESSES_PER_SUBNET: u64 = 5;
-/// How many larger subnet sizes to try as a fix, each twice the previous one. Estimate: enough for EKS, which can add
-/// six nodes to a node group that has one.
+/// How many larger subnet sizes to try as a fix, each twice the previous one. An estimate: three doublings are enough
+/// for EKS, whose upgrade can add six nodes to a one-node group.
 const LARGER_SUBNET_SIZES_TO_TRY: u32 = 3;
 
 const SUBNET_SIZE_SETTING: TunableSetting = TunableSetting {
@@ -43,7 +43,8 @@ impl ScenarioIndex<'_> {
         .with_each_as_alternative(fullest.into_iter().flat_map(|subnet| self.larger_cidr_changes(subnet)))
     }
 
-    /// Changes that enlarge the subnet to each of the next CIDR sizes that have addresses for one more node.
+    /// Returns alternative fixes that each give the subnet a larger CIDR, starting with the smallest CIDR that has
+    /// enough addresses for one more node.
     fn larger_cidr_changes(&self, subnet: &Subnet) -> Vec<SettingChange> {
         // A subnet whose size is a power of two is taken to be a pod CIDR, in which the cloud reserves no addresses.
         let reserved = if subnet.addresses.is_power_of_two() { 0 } else { RESERVED_ADDRESSES_PER_SUBNET };

@@ -11,8 +11,8 @@ use crate::world::spec::{HealthCheck, OnDown, Spread};
 const FAULT_TOLERANT_ETCD_SIZE: u32 = 5;
 /// The fewest replicas that leave one serving if one is drained and another fails.
 const FAULT_TOLERANT_REPLICAS: u32 = 3;
-/// The preStop sleeps to try, in seconds. The first outlasts a leader failover (about 25 s) or the detection of a dead
-/// API server connection (45 s), and the second both delays together.
+/// The preStop sleep durations to try as fixes, in seconds. 60 s covers either a controller manager failover (about 25
+/// s) or the detection of a dead API server connection (45 s). 90 s covers both in a row.
 const PRE_STOP_SLEEPS_TO_TRY_S: [u64; 2] = [60, 90];
 
 impl ScenarioIndex<'_> {
@@ -47,7 +47,7 @@ impl ScenarioIndex<'_> {
         .with_alternative(self.control_plane_size_change(FAULT_TOLERANT_ETCD_SIZE))
     }
 
-    /// The remedy for a fault from which the cluster recovers more slowly during the upgrade.
+    /// The fix for an upgrade that delays the detection of an injected fault, or the recovery from it.
     pub(super) fn slow_recovery_remedy(&self, app: AppId) -> Remedy {
         Remedy::with_only_manual_steps(
             "keep the Kubernetes API available throughout the upgrade, and upgrade fewer nodes at a time",

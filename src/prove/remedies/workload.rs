@@ -1,4 +1,4 @@
-//! Suggested changes to a workload and its load balancer.
+//! Suggested fixes to a workload and its load balancer, such as more replicas, a preStop hook or connection draining.
 
 use super::change::{self, SettingChange, TunableSetting};
 use super::cluster::StrategyGoal;
@@ -10,13 +10,15 @@ use crate::scenario::WorkloadRole;
 use crate::world::ids::AppId;
 use crate::world::spec::{ExternalPolicy, OnSigterm, PdbSpec, PodController, Spread, UnhealthyEviction};
 
-/// The preStop sleep beyond a load balancer's known delay, in seconds. Endpoint updates take about 1 s in a healthy
-/// cluster; the rest is a margin for a busy control plane. An estimate.
+/// The seconds by which a suggested preStop sleep exceeds the time that a load balancer or DNS cache keeps using the
+/// pod. Endpoint updates take about 1 s in a healthy cluster; the rest is a margin for a busy control plane. An
+/// estimate.
 pub(super) const PRE_STOP_SLEEP_MARGIN_S: u64 = 10;
-/// The longest preStop sleep to try when the computed sleep is not enough, in seconds. An estimate.
+/// The upper limit, in seconds, on the longer preStop sleep that is tried if the first suggested sleep still drops
+/// requests. An estimate.
 const MAX_TRIED_PRE_STOP_SLEEP_S: u64 = 60;
-/// The bounds on the time to leave between the end of the preStop hook and SIGKILL, in seconds. The upper bound is what
-/// the default grace period of 30 s leaves after a 10 s sleep. An estimate.
+/// The minimum and maximum seconds that a suggested termination grace period leaves for shutdown after the preStop
+/// hook. The maximum is what the default grace period of 30 s leaves after a 10 s sleep. An estimate.
 const PRE_STOP_END_TO_SIGKILL_RANGE_S: std::ops::RangeInclusive<u64> = 10..=20;
 /// The startup probe to suggest. It allows 2 minutes, twice the slow pod start-up that fixes are tested with.
 const STARTUP_PROBE_TOML: &str = "{ period = \"5s\", failure_threshold = 24 }";
@@ -24,7 +26,7 @@ const STARTUP_PROBE_TOML: &str = "{ period = \"5s\", failure_threshold = 24 }";
 const LB_DRAINING_TIMEOUT_S: u64 = 60;
 /// The fewest members with which a consensus group survives the loss of one member.
 const QUORUM_MEMBERS_MIN: u32 = 3;
-/// The quantile used in place of the maximum of an unbounded distribution.
+/// The quantile (p99.9) that is taken as the worst case of a random delay that has no maximum.
 const WORST_CASE_QUANTILE: Ratio = Ratio::from_ppm(999_000);
 
 pub(super) fn seconds_rounded_up(span: Span) -> u64 {
@@ -46,7 +48,8 @@ impl ScenarioIndex<'_> {
         setting.change_to(&format!("app.{}", self.app(app).name), value, summary)
     }
 
-    /// Sets one of the workload's durations. `noun` names it in the summary, such as `grace period`.
+    /// Builds a fix that sets a duration of the workload to `seconds`. `noun` is its name for users, such as `grace
+    /// period`.
     pub(super) fn duration_change(
         &self,
         app: AppId,
@@ -68,7 +71,8 @@ impl ScenarioIndex<'_> {
         }
     }
 
-    /// Says why a workload must not get another replica, and what its owner can do instead.
+    /// Returns advice for a workload that cannot simply get another replica, such as a Job: why not, and what to do
+    /// instead.
     pub(super) fn cannot_scale_remedy(&self, app: AppId, cause: Cause) -> Remedy {
         let spec = self.app(app);
         let obstacle = match self.scenario.workload_role(app) {
@@ -144,7 +148,8 @@ impl ScenarioIndex<'_> {
         changes
     }
 
-    /// Whether the PodDisruptionBudget is the workload's own `pdb` key, rather than a shared `[[budget]]` table.
+    /// Whether the scenario defines this PodDisruptionBudget in the workload's own table (`app.NAME.pdb`), rather than
+    /// in a separate `[[budget]]` table.
     pub(super) fn is_pdb_defined_in_workload_table(&self, app: AppId, budget: &PdbSpec) -> bool {
         budget.apps == [app] && budget.name == self.app(app).name
     }
@@ -159,7 +164,8 @@ impl ScenarioIndex<'_> {
         self.workload_setting_change(app, change::PDB_SETTING, value, summary)
     }
 
-    /// Limits each `[[budget]]` that selects the workload to one eviction at a time.
+    /// Returns fixes that set `maxUnavailable: 1` on the workload's PodDisruptionBudgets that are defined in separate
+    /// `[[budget]]` tables. Skips those that already allow exactly one eviction.
     pub(super) fn shared_pdb_limit_changes(&self, app: AppId) -> Vec<SettingChange> {
         let spec = &self.scenario.spec;
         let shared = self.pdbs(app).iter().filter(|budget| !self.is_pdb_defined_in_workload_table(app, budget));
@@ -216,7 +222,8 @@ impl ScenarioIndex<'_> {
         })
     }
 
-    /// How long a terminating pod must keep serving, in seconds and rounded up to a multiple of 5.
+    /// How many seconds a terminating pod must keep serving until its load balancer and kube-proxy stop routing to it.
+    /// Rounded up to a multiple of 5.
     fn needed_pre_stop_s(&self, app: AppId) -> u64 {
         let delay = self.app(app).balancer.as_ref().map_or(Span::ZERO, |balancer| match balancer.policy {
             _ if balancer.to_pods => worst_case_duration(&balancer.deregistration),
@@ -240,8 +247,8 @@ impl ScenarioIndex<'_> {
                 .clamp(*PRE_STOP_END_TO_SIGKILL_RANGE_S.start(), *PRE_STOP_END_TO_SIGKILL_RANGE_S.end());
 
         let mut changes = Vec::new();
-        // If the sidecar stops before the application, `spec.pre_stop` holds the sidecar's hook, so the application's
-        // own hook is left alone.
+        // If a sidecar stops before the main container, `spec.pre_stop` describes the sidecar's hook. So suggest no
+        // preStop sleep for the main container; the sidecar is fixed below.
         if new > old && !spec.sidecar_goes_first {
             changes.push(self.duration_change(app, change::PRE_STOP_SETTING, new, "preStop sleep"));
         }

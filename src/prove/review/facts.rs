@@ -26,13 +26,15 @@ pub(super) fn example_facts_file_lines(scenario: &Scenario, assumption: &Assumpt
         | AssumedValueKind::Lameduck => return None,
     };
     let key = topic.scenario_keys().first()?;
-    // The assumed start-up time is a range, but a facts file takes one duration. Show the range's upper end, 2 s.
+    // The default pod start-up time is a range, but the user's `--facts` file takes one duration. Suggest the upper
+    // end, 2 s.
     let value = if topic == AssumedValueKind::StartUp { "\"2s\"" } else { assumption.values.get(key)?.as_str() };
     let is_affected = |subject: &&String| assumption.affected.iter().any(|name| name == workload_name_prefix(subject));
     let subject = assumption.of.iter().find(is_affected).or(assumption.of.first())?;
     let app = scenario.spec.apps.ids().find(|app| scenario.spec.apps[*app].name == workload_name_prefix(subject))?;
     let mut header = format!("workload.{}", workload_key_in_facts_file(scenario, app)?);
-    // In a `--facts` file, a request rate belongs to the calling workload, and all other values to the called one.
+    // A `--facts` file lists a request rate per caller (`callers.NAME`). All other values go in the workload's own
+    // table.
     if let Some(caller) =
         calling_workload_of_client_group(scenario, app, subject).filter(|_| topic == AssumedValueKind::RequestRate)
     {
@@ -52,7 +54,8 @@ fn calling_workload_of_client_group(scenario: &Scenario, app: AppId, subject: &s
     Some(caller)
 }
 
-/// A workload's key in a `--facts` file. It has the kind only if another workload has the same namespace and name.
+/// Returns the name that identifies a workload in a `--facts` file: its namespace and name. The Kubernetes kind is
+/// added only if another workload has the same namespace and name. `None` if the workload has no namespace.
 fn workload_key_in_facts_file(scenario: &Scenario, app: AppId) -> Option<String> {
     let object = scenario.workload_object_name(app);
     object.namespace.as_ref()?;

@@ -1,11 +1,12 @@
-//! Adjusts a verdict for what imported manifests leave open: contents that cannot be simulated, and assumed values.
+//! Adjusts a verdict for what imported manifests leave open: contents that cannot be simulated, and settings that the
+//! manifests do not give, such as the node count, whose values the importer had to assume.
 //!
-//! [`sim::run`] judges a scenario exactly as written, and so do the runs inside a proof, an advice search and a
-//! comparison. Before and after those runs, this module does two things:
+//! [`sim::run`] simulates a scenario exactly as written, and so do the runs of `prove`, `advise` and `compare`. Before
+//! and after those runs, this module does two things:
 //!
-//! - If a violation is caused only by the assumed node capacity or load balancer, it simulates more capacity or
-//!   connection draining instead, and reports that as an assumption.
-//! - If there is no violation, it runs the scenario once for each kind of assumed value, with a plausible worse value.
+//! - If the upgrade fails only because of the assumed node capacity or load balancer, it simulates more capacity or
+//! connection draining instead, and tells the user so.
+//! - If the upgrade passes, it tests each kind of assumed setting in one more run, with a plausible worse value.
 
 mod facts;
 mod variants;
@@ -24,24 +25,26 @@ use crate::sim::outcome::{Reason, Verdict};
 use crate::sim::{self, FinishedRun, Outcome, OutcomeDetailLevel, RunError, RunOptions};
 use crate::world::messages::fact::Fact;
 
-/// The kinds of assumed value that describe the infrastructure. A failing scenario is retried with more favorable
-/// values for them.
+/// The infrastructure settings that are guessed when imported manifests do not give them. If the upgrade fails, it is
+/// simulated again with more node capacity or connection draining, to see whether the guess is to blame.
 const INFRASTRUCTURE_ASSUMPTION_TOPICS: [AssumedValueKind; 3] =
     [AssumedValueKind::LoadBalancer, AssumedValueKind::NodeSize, AssumedValueKind::NodeCount];
-/// A violation is blamed on the assumed node capacity or load balancer only if this many seeds pass with more favorable
-/// values. A single pass could be due to different timing.
+/// A failure is blamed on the node capacity or load balancer that was guessed at import only if this many seeds pass
+/// with more capacity or connection draining. A single pass could be due to different timing.
 const PASSING_SEEDS_TO_BLAME_ASSUMPTION: u64 = 3;
-/// A pod unscheduled for longer than this is taken to fit on no node. An estimate above a scheduler failover.
+/// A pod that stays unscheduled for longer than this is taken to fit on no node. An estimate, chosen to exceed the time
+/// that a kube-scheduler leader failover takes.
 const MAX_NORMAL_POD_PENDING_TIME: Span = Span::secs(30);
-/// The progress label while more favorable infrastructure is tested in place of the assumed infrastructure.
+/// The progress message while a failing upgrade is retried with more node capacity or with connection draining.
 const FAVORABLE_INFRA_PROGRESS_LABEL: &str = "testing the assumed infrastructure";
-/// The progress label while a scenario's assumed values are replaced by worse ones to test the verdict.
+/// The progress message while settings that were guessed at import are replaced by worse values, to see whether the
+/// upgrade still passes.
 const WORSE_ASSUMPTIONS_PROGRESS_LABEL: &str = "testing the assumptions";
 
-/// Runs one seed like [`sim::run`], and adjusts the verdict for the manifest contents that could not be simulated and
-/// for the values that were assumed.
+/// Runs one seed like [`sim::run`], and adjusts the verdict for manifest contents that could not be simulated and for
+/// settings that were guessed because the manifests do not give them.
 ///
-/// A scenario with assumed values takes extra runs, whose number does not depend on the number of workloads.
+/// Testing the guessed settings takes extra runs, whose number does not depend on the number of workloads.
 ///
 /// # Errors
 /// As [`sim::run`].
@@ -103,36 +106,40 @@ impl<'a> ProgressAndCancellation<'a> {
     }
 }
 
-/// Records whether a scenario fails only because of its assumed node capacity or load balancer. If so, more favorable
-/// values are simulated instead.
+/// Records whether an upgrade fails only because of the node capacity or load balancer that was guessed when the
+/// manifests were imported. If so, later runs use more capacity or connection draining instead.
 pub(super) struct AssumptionReview {
     seed: u64,
     blamed_assumption: Option<ViolationDueToAssumption>,
 }
 
-/// A violation that disappears with more favorable values for some assumptions (`topics`), such as the node count.
+/// An upgrade failure that disappears when settings guessed at import (`topics`), such as the node count, get more
+/// favorable values.
 struct ViolationDueToAssumption {
     topics: Vec<AssumedValueKind>,
-    /// The run with the assumed values, and the objects that get more favorable values.
+    /// The outcome of the run that failed with the guessed settings, and the workloads or node pools whose settings are
+    /// improved to make it pass.
     failing_run: RunWithAlteredAssumptions,
 }
 
-/// A run in which some of the scenario's assumed values are replaced, to test whether the verdict depends on them.
+/// A run with other values for settings that were guessed at import, such as the node count. It shows whether the
+/// verdict depends on the guess.
 struct RunWithAlteredAssumptions {
     /// The workloads, client groups or node pools whose assumed values were replaced.
     changed_objects: BTreeSet<String>,
-    /// The run's outcome, or `None` if the values could not be simulated.
+    /// The run's outcome, or `None` if the scenario with the replaced settings could not be simulated.
     outcome: Option<Outcome>,
 }
 
 impl AssumptionReview {
-    /// The result for a scenario that is simulated with its assumed node capacity and load balancer unchanged.
+    /// Creates a review that blames no failure on the guessed node capacity or load balancer, so the scenario is
+    /// simulated unchanged.
     pub(super) const fn keeping_assumed_values(seed: u64) -> AssumptionReview {
         AssumptionReview { seed, blamed_assumption: None }
     }
 
-    /// Checks on one seed whether assumed infrastructure alone causes a violation. Simulates nothing unless the
-    /// scenario assumes infrastructure.
+    /// Checks on one seed whether the upgrade fails only because of the node count, node size or load balancer that was
+    /// guessed at import. Simulates nothing if none of these was guessed.
     pub(super) fn new(scenario: &Scenario, seed: u64, stop: Option<&AtomicBool>) -> Result<AssumptionReview, RunError> {
         let first =
             match scenario.assumed.iter().any(|assumed| INFRASTRUCTURE_ASSUMPTION_TOPICS.contains(&assumed.topic)) {
@@ -144,7 +151,8 @@ impl AssumptionReview {
         })
     }
 
-    /// If `first_run` failed, checks whether it passes with more node capacity or connection draining than assumed.
+    /// If the upgrade failed in `first_run`, checks whether it passes with more node capacity or connection draining
+    /// than was guessed when the manifests were imported.
     fn from_run(
         scenario: &Scenario,
         first_run: &FinishedRun,
@@ -172,7 +180,8 @@ impl AssumptionReview {
         Ok(AssumptionReview::keeping_assumed_values(seed))
     }
 
-    /// Whether the scenario fails only because of its assumed node capacity or load balancer, which are then replaced.
+    /// Whether more node capacity or connection draining is simulated, because the upgrade fails only with the values
+    /// that were guessed at import.
     pub(super) const fn uses_favorable_infrastructure(&self) -> bool {
         self.blamed_assumption.is_some()
     }
@@ -186,8 +195,9 @@ impl AssumptionReview {
         favorable.map_or(Cow::Borrowed(scenario), Cow::Owned)
     }
 
-    /// Lists the scenario's input that could not be simulated, and its assumed values. If `simulated_verdict` is
-    /// `holds`, also simulates a worse value for each assumption to see whether the upgrade would then fail.
+    /// Lists the manifest contents that could not be simulated, and the settings that were guessed at import. If the
+    /// upgrade passed (`simulated_verdict`), also simulates a worse value for each guess to see whether it would then
+    /// fail.
     pub(super) fn caveats(
         &self,
         scenario: &Scenario,
@@ -240,8 +250,9 @@ impl RunWithAlteredAssumptions {
         })
     }
 
-    /// Describes an assumed value, and whether replacing it in this run changed the verdict. If some of the changed
-    /// workloads lost requests or were at risk, only their values are blamed. Otherwise all changed values are.
+    /// Builds the report entry for a setting that was guessed at import, saying whether this run's different value
+    /// changed the verdict. It names the changed workloads that lost or risked requests or, if none did, everything
+    /// that was changed.
     fn describe_tested_assumption(
         &self,
         scenario: &Scenario,
@@ -301,8 +312,8 @@ fn untested_assumption(assumed: &AssumedValuesEntry) -> Assumption {
     }
 }
 
-/// Simulates a scenario that was generated to test an assumed value. Returns `None` if it cannot be simulated, so that
-/// the verdict on the user's own scenario is kept. Fails only on cancellation.
+/// Simulates a variant of the user's scenario. Returns `None` if its cluster never becomes healthy or a simulator
+/// self-check fails, so that the verdict on the user's own scenario is kept. Fails only on cancellation.
 fn run_if_simulable(
     scenario: &Scenario,
     seed: u64,
@@ -330,9 +341,9 @@ fn passes_on_all_confirmation_seeds(
     Ok(true)
 }
 
-/// The kinds of assumed value, such as the node count, that may have caused the violation in `run`. Node capacity is
-/// included only if a pod stayed Pending. Otherwise more nodes would merely change the order of evictions, and could
-/// hide a problem of the workload.
+/// Returns the infrastructure settings guessed at import, such as the node count, that may have made `run` fail. Node
+/// count and size are included only if a pod stayed Pending. Otherwise more nodes would merely change the order of
+/// evictions, and could hide a problem of the workload.
 fn assumptions_suspected_in_failure(
     scenario: &Scenario,
     run: &FinishedRun,

@@ -11,18 +11,19 @@ use crate::scenario::assumed::{AssumedReplicationValueKind, AssumedValueKind};
 use crate::scenario::{self, Scenario, ScenarioError};
 use crate::world::spec::{AppSpec, ExternalPolicy, ReplicatedApp, worst_case_time};
 
-/// The upper end of the default range of pod start-up times. A slower start-up is tested only if the workload's probes
-/// would tolerate more than this.
+/// The longest time that a pod takes to start if the scenario sets no start-up time. A workload is also tested with a
+/// slower start-up only if its probes would tolerate more than this.
 const DEFAULT_START_UP_TIME_MAX: Span = Span::secs(2);
 /// The factor by which the real request rate may plausibly exceed the assumed one. An estimate.
 const WORST_CASE_REQUEST_RATE_FACTOR: i64 = 10;
 /// How many times longer than assumed a replicated application may plausibly take to catch up or change its leader. An
 /// estimate.
 const WORST_CASE_REPLICATION_TIME_FACTOR: u64 = 10;
-/// When a replicated application is tested with a slower catch-up or leader change, that step takes at least this long.
-/// An estimate.
+/// The minimum duration of a replica's catch-up or a leader change, when a replicated application such as a database is
+/// tested with pessimistic timings. An estimate.
 const MIN_SLOW_REPLICATION_TIME: Span = Span::secs(30);
-/// How many times more or larger nodes the real cluster may plausibly have; an estimate.
+/// The factor by which a guessed node count or node size is multiplied, to test whether the upgrade fails only for lack
+/// of capacity. An estimate of how much larger the real cluster may be.
 const BEST_CASE_NODE_CAPACITY_FACTOR: i64 = 2;
 /// The connection draining timeout that AWS applies when draining is enabled.
 const AWS_LB_DRAINING_TIMEOUT: &str = "300s";
@@ -32,17 +33,18 @@ const LB_PRESET_WITHOUT_CONNECTION_DRAINING: &str = "elb-classic";
 const LB_PRESET_WITH_SLOWEST_HEALTH_CHECK: &str = "nlb-local";
 /// A preStop hook of this length outlasts the health checks of [`LB_PRESET_WITH_SLOWEST_HEALTH_CHECK`]; an estimate.
 const PRE_STOP_TO_OUTLAST_HEALTH_CHECKS: Span = Span::secs(40);
-/// The preset for an unknown load balancer, which causes no failure of its own.
+/// The name of the load balancer preset that is used when the provider is unknown. It causes no request failures
+/// itself.
 const GENERIC_LOAD_BALANCER_PRESET: &str = "generic";
 
-/// A scenario with other values in place of the assumed ones.
+/// A copy of a scenario in which settings guessed at import, such as the node count, have better or worse values.
 pub(super) struct ScenarioWithAlteredAssumptions {
     pub(super) scenario: Result<Scenario, ScenarioError>,
     /// The workloads, client groups or node pools whose assumed values were replaced.
     pub(super) changed_objects: BTreeSet<String>,
 }
 
-/// The alternative upgrade strategy to test when `strategy` was only assumed.
+/// Returns another upgrade strategy that the cluster may really use. It is also tested if `strategy` was only a guess.
 pub(super) fn alternative_to_assumed_strategy(strategy: &str) -> &'static str {
     match strategy {
         "eks-managed" => "eks-managed-minimal",
@@ -63,7 +65,8 @@ pub(super) fn with_worse_assumed_values(
 ) -> Option<ScenarioWithAlteredAssumptions> {
     let apps = scenario.spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect_map();
     let index = ScenarioIndex::new(scenario);
-    // A cluster whose size was assumed is two thirds full, so removing a third of its capacity leaves none spare.
+    // When the importer guesses a cluster's size, it makes the cluster two thirds full. So removing a third of the
+    // capacity leaves none spare.
     let full = |capacity: i64| capacity - capacity / 3;
     modify_tables_with_assumptions(scenario, &[topic], |topic, name, table| match topic {
         AssumedValueKind::Strategy => {
@@ -103,7 +106,8 @@ pub(super) fn with_worse_assumed_values(
     })
 }
 
-/// Replaces one assumed value in an application's `replication` table by a worse one. Returns whether it changed.
+/// Makes one guessed setting in a replicated application's `replication` table more pessimistic, such as a slower
+/// leader change. Returns whether the table changed.
 fn worsen_replication_setting(
     table: &mut Table,
     topic: AssumedReplicationValueKind,
@@ -128,8 +132,8 @@ fn worsen_replication_setting(
     set_string_if_different(table, topic.names_and_description().keys[0], &time.to_string())
 }
 
-/// A copy of the scenario with more node capacity, or with connection draining, in place of the assumed values that
-/// `topics` selects. `None` if nothing can be replaced.
+/// Returns a copy of the scenario with more node capacity or with connection draining. Only settings that were guessed
+/// at import and are listed in `topics` are changed. `None` if there is nothing to change.
 pub(super) fn with_favorable_assumed_values(
     scenario: &Scenario,
     topics: &[AssumedValueKind],
@@ -157,9 +161,9 @@ pub(super) fn with_favorable_assumed_values(
     })
 }
 
-/// Returns a copy of the scenario in which `change` has edited the TOML table of each workload, client group or node
-/// pool that has one of these kinds of assumed value. `change` returns whether it edited the table. `None` if it edited
-/// none. The copy keeps the original's hash, pass criteria and list of assumed values.
+/// Returns a copy of the scenario with edits to settings that were guessed at import. `change` gets the TOML table of
+/// each workload, client group or node pool with a guess of a kind in `topics`, and returns whether it edited the
+/// table. `None` if it edited none. The copy keeps the original's hash, pass criteria and list of guesses.
 fn modify_tables_with_assumptions(
     scenario: &Scenario,
     topics: &[AssumedValueKind],

@@ -129,7 +129,7 @@ fn describe_worst_case_load_balancer(scenario: &Scenario, assumed: &AssumedValue
     }
 }
 
-/// Describes the harm in a run that does not pass, as the end of a sentence, such as `the upgrade does not complete`.
+/// Says why an upgrade did not pass, as the end of a sentence, such as `the upgrade does not complete`.
 pub(super) fn describe_run_failure(outcome: &Outcome, affected: &[String]) -> String {
     match (outcome.upgrade.result, affected, outcome.reasons.first()) {
         (UpgradeResult::Failed | UpgradeResult::Stalled | UpgradeResult::Horizon, ..) => {
@@ -140,8 +140,8 @@ pub(super) fn describe_run_failure(outcome: &Outcome, affected: &[String]) -> St
     }
 }
 
-/// The command-line option with which the user sets the real value in place of an assumed one. `subject` is the
-/// workload, client group or node pool that the value belongs to.
+/// Returns the command-line option that overrides a setting guessed at import, such as `--strategy NAME`. `subject` is
+/// the workload, client group or node pool that the setting belongs to.
 pub(super) fn cli_option_to_set_real_value(topic: AssumedValueKind, subject: &str) -> String {
     let clients = || subject.replacen('/', ".traffic.", 1);
     match topic {

@@ -102,7 +102,7 @@ impl Journal for NoJournal {
     }
 }
 
-/// Execution options of a search: threads, progress, cancellation and journal. They change no run's result.
+/// How a search is executed: threads, progress reports, cancellation and result storage. No run's result depends on it.
 pub struct ExecOptions<'a> {
     /// Number of worker threads, or 0 for one per processor.
     pub jobs: usize,
@@ -140,7 +140,8 @@ struct ProgressState {
 }
 
 impl ProgressState {
-    /// Reports one more finished item. A batch can take minutes, so progress is also reported within it.
+    /// Counts one more finished parallel task and reports it. A batch of runs can take minutes, so it reports as it
+    /// goes.
     fn report_item_done(state: &Mutex<ProgressState>, progress: &(dyn Fn(&str, u64, u64) + Sync)) {
         let mut state = state.lock().unwrap_or_else(PoisonError::into_inner);
         if state.done < state.total {
@@ -205,7 +206,7 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         self.exec.over
     }
 
-    /// Calls the progress callback. If `total` is not 0, `map_parallel` then reports further progress after each item.
+    /// Reports progress. If `total` is not 0, `map_parallel` then adds one to `done` and reports again after each task.
     pub(in crate::prove) fn report_progress(&self, stage_name: &str, done: u64, total: u64) {
         let mut reported = self.last_progress.lock().unwrap_or_else(PoisonError::into_inner);
         // Never report less progress than before. `map_parallel` may have counted ahead, because some fault injections
@@ -227,7 +228,7 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
             ProgressState::report_item_done(reported, progress);
             result
         };
-        // One item can take a hundred times as long as another, so hand the items to the threads one at a time.
+        // One simulation can take a hundred times as long as another, so hand them to the threads one at a time.
         self.pool.install(|| items.par_iter().with_max_len(1).map(counted).collect::<Vec<_>>())
     }
 
@@ -239,8 +240,8 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         self.exec.journal.keep_run(name, run).map_err(SearchFailure::Journal)
     }
 
-    /// Returns `Over` if the batch was cancelled by the time limit, and `Stopped` otherwise. `Over` is recorded as if
-    /// the last time check had failed, so that verifying the certificate stops before the same batch.
+    /// The error for a cancelled batch of runs: `Over` if the time limit ran out, otherwise `Stopped`. A timeout is
+    /// dated to the latest time check, so that a later verification of the result stops before the same batch.
     fn cancellation_error(&mut self) -> SearchFailure {
         if !(self.exec.over)() {
             return SearchFailure::Stopped;
@@ -262,8 +263,8 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         self.timed_out_at_check.is_some()
     }
 
-    /// Returns a batch's result from the journal, or computes it with `run` and stores it. A batch of another shard
-    /// counts as `runs` passing runs.
+    /// Returns the stored result of a batch of runs, or computes it with `run` and stores it. A batch that belongs to
+    /// another shard is not run, and counts as `runs` passing runs.
     pub(in crate::prove) fn run_or_load_batch(
         &mut self,
         name: &str,
@@ -351,7 +352,7 @@ pub(crate) fn catch_run_failure<R>(
     }
 }
 
-/// Like [`catch_run_failure`], for runs with [`ENUMERATED_SEED`] to which the search has added no fault.
+/// Calls `run` like [`catch_run_failure`]. A failure is reported with the fixed seed [`ENUMERATED_SEED`] and no faults.
 pub(in crate::prove) fn catch_enumerated_run_failure<R>(
     run: impl FnOnce() -> Result<R, RunError>,
 ) -> Result<R, SearchFailure> {

@@ -48,9 +48,9 @@ pub struct RunTotals {
     pub lost_max: u64,
     /// The lowest etcd failure tolerance in any run. `None` if etcd is not observable.
     pub margin_min: Option<i64>,
-    /// The failing run to show as the example, if any run failed. It is the one whose violated invariant comes first in
-    /// the catalog. Ties go to the run in which the upgrade adds the most time at risk of dropping requests, and then
-    /// to the earlier run.
+    /// The failing run to show in reports, if any run failed. It is the one whose violated invariant comes first in the
+    /// list of built-in invariants. Ties go to the run in which the upgrade adds the most time at risk of dropping
+    /// requests, and then to the earlier run.
     pub first: Option<RefutingRun>,
     /// Histograms of the runs' lost requests and durations.
     #[serde(default)]
@@ -92,8 +92,9 @@ pub struct RefutingRun {
 }
 
 impl RefutingRun {
-    /// Ranks failing runs as examples, lowest first: by the violated invariant's position in the catalog, then by the
-    /// most time at risk of dropping requests that the upgrade added.
+    /// The sort key for choosing which failing run to report; the lowest wins. Orders by the violated invariant's
+    /// position among the built-in invariants, then by the most time at risk of dropping requests that the upgrade
+    /// added.
     fn example_rank(&self) -> (usize, std::cmp::Reverse<u64>) {
         let law = laws::CATALOG.iter().position(|law| law.name() == self.law).unwrap_or(usize::MAX);
         let ordinary = self.ordinary.as_ref().map_or(0, |cost| cost.exposed);

@@ -23,7 +23,7 @@ pub struct Baseline {
     pub plans: BTreeMap<String, AcceptedResult>,
 }
 
-/// The accepted result of one upgrade plan: the worst values over all runs of its proof.
+/// The stored baseline of one upgrade plan, against which regressions are detected: the worst values over all its runs.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AcceptedResult {
     /// The proof's options (faults, kinds, invariants, seeds) and the model version. Results with different options are
@@ -161,7 +161,7 @@ impl AcceptedResult {
         }
     }
 
-    /// The formatted options of the search that produced this result, without the model version.
+    /// The search options (faults, invariants, seeds) that produced this baseline result, as one line of text.
     pub fn question(&self) -> &str {
         self.asked.split_once(MODEL_VERSION_SEPARATOR).map_or(&self.asked, |(question, _)| question)
     }

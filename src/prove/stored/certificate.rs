@@ -126,17 +126,17 @@ pub struct StoredProveOptions {
     pub confidence: f64,
     /// Whether the scenario's static checks, which need no simulation, were run.
     pub statics: bool,
-    /// Whether faults were injected at every candidate moment of the upgrade, including equivalent ones.
+    /// Whether every fault injection was simulated, rather than skipping those that are similar to another.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub every_placement: bool,
     /// Whether the search was asked to stop after the first batch of runs that shows the upgrade to be unsafe.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fail_fast: bool,
-    /// The [`SearchVersion`] of the search, which determines the order and length of its runs. It is 4 if the search
-    /// began with a sample of single faults.
+    /// The search algorithm's version ([`SearchVersion`]), which determines the order and length of the runs. The
+    /// special value 4 means that the search began with a sample of single faults.
     #[serde(default = "default_search_algorithm_version", skip_serializing_if = "is_default_search_algorithm_version")]
     pub course: u32,
-    /// The expected faults per hour, if the numbers of faults were weighted by probability.
+    /// The expected faults per hour, if the search estimated the probability that an upgrade fails under random faults.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub faults_per_hour: Option<f64>,
     /// The names of the custom invariants, strategies and fault kinds that were registered through the library API.
@@ -295,8 +295,8 @@ impl Certificate {
         SearchOptions { reach, fail_fast: self.asked.fail_fast || self.must_rerun_until_failure_found(), part: None }
     }
 
-    /// Whether the certificate is from an older simulation model, found a failing run, and then ran out of time. The
-    /// current model may need more runs to find a failure, so the repeated search ignores the recorded time limit.
+    /// Whether to repeat the search until it finds a failure, ignoring the recorded timeout. True if an older
+    /// simulation model found a failure and then timed out, because the current model may need more runs to find one.
     fn must_rerun_until_failure_found(&self) -> bool {
         self.is_of_older_model() && self.over_after.is_some() && self.verdict == verdict_json_name(Verdict::Refuted)
     }
@@ -320,8 +320,8 @@ impl Certificate {
         search::prove_in_mode(scenario, ask, mode, exec)
     }
 
-    /// Whether the original search was out of time when it checked its time limit for the `look`-th time, counted from
-    /// 0. A repeated search uses this to stop at the same point.
+    /// Whether the original search had run out of time by its time check number `look` (the first is 0). A repeated
+    /// search uses this to stop at the same point.
     pub fn was_over(&self, look: u64) -> bool {
         self.over_after.is_some_and(|after| look >= after) && !self.must_rerun_until_failure_found()
     }
@@ -423,8 +423,8 @@ impl<'c> Verifier<'c> {
         }
     }
 
-    /// Makes the verifier also compare each repeated batch's harm from faults with the record in `risks`. Without that
-    /// record, every batch that may have found such harm must be run again.
+    /// Makes the verifier also check that each repeated batch of runs finds the harm recorded in `risks`. Without this
+    /// record, the verifier must repeat every batch in which a fault may have done harm.
     pub fn with_risks(self, risks: &'c CertifiedRisks) -> Verifier<'c> {
         Verifier { violations: risks.violations.as_ref(), ..self }
     }

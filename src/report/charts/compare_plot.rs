@@ -65,8 +65,8 @@ struct ZeroBasedAxis {
 }
 
 impl ZeroBasedAxis {
-    /// Creates an axis up to at least `highest`, with the first tick distance in `tick_spacings` that needs few enough
-    /// ticks.
+    /// Creates an axis from zero to at least `highest`. Uses the first of `tick_spacings` that divides the axis into at
+    /// most `MAX_AXIS_TICK_INTERVALS` intervals.
     fn new(highest: f64, mut tick_spacings: impl Iterator<Item = f64>, pixel_range: (i32, i32)) -> ZeroBasedAxis {
         // End the axis 5% above the highest value, so that the marker drawn at that value fits inside the plot.
         let end = highest * 1.05;

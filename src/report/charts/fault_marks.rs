@@ -15,7 +15,8 @@ pub(crate) const fn label_row_height(faults: &[FiredFault]) -> i32 {
     if faults.is_empty() { 0 } else { FAULT_LABEL_ROW_HEIGHT_PX }
 }
 
-/// Draws the first injection of each fault. A fault whose name would overlap the previous name gets only its line.
+/// Marks when each fault was first injected, with a vertical line and a label. A label that would overlap the previous
+/// one is omitted.
 pub(crate) fn draw_fault_markers(canvas: &mut Canvas, axis: &TimeAxis, panels: PanelArea, faults: &[FiredFault]) {
     let mut marks = faults.iter().map(|fault| (axis.x_of_time(fault.at_s), fault.fault.as_str())).collect_vec();
     marks.dyn_sort_by_key(|(x, _)| *x);

@@ -54,7 +54,7 @@ pub(crate) fn draw_legend(canvas: &mut Canvas, left: i32, top: i32, rows: &[(&st
     y - LEGEND_ROW_HEIGHT_PX / 2 - top
 }
 
-/// Draws a few items on one line, vertically centred on `y`, with text of this size.
+/// Draws legend entries on one line, starting at `x` and vertically centred on `y`. `size` is the font size.
 pub(crate) fn draw_legend_row(canvas: &mut Canvas, mut x: i32, y: i32, items: &[LegendEntry], size: i32) {
     for item in items {
         draw_swatch(canvas, x, y - SWATCH_SIZE_PX / 2, item);

@@ -1,5 +1,5 @@
-//! The timeline panels below the node lanes: etcd failure tolerance, API availability and clients, ready pods, and
-//! requests.
+//! The timeline chart's panels below the rows of nodes: etcd failure tolerance, API availability and clients, ready
+//! pods, and requests.
 
 use super::canvas::{Align, Canvas, LABEL_FONT_PX, SMALL_FONT_PX, truncate_to};
 use super::palette::{self, AXIS_LINE_COLOR, BLUE, GREEN, MUTED_TEXT_COLOR, ORANGE, SKY_BLUE, TEXT_COLOR, VERMILLION};

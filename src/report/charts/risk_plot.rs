@@ -16,7 +16,8 @@ const INJECTION_MARK_WIDTH_PX: i32 = 4;
 /// The space between the rows of upgrade activities and the rows of fault kinds, and below the plot, in pixels.
 const PLOT_ROW_GROUP_GAP_PX: i32 = 12;
 const PLOT_BOTTOM_MARGIN_PX: i32 = 64;
-/// How dark an injected fault's mark is, given how much longer its harm lasts than it would without an upgrade.
+/// The opacity of a fault's mark in the plot, for faults whose harm lasts at least `min_extra_ms` longer during the
+/// upgrade than without one.
 struct HarmShade {
     min_extra_ms: u64,
     opacity_percent: u8,
@@ -90,8 +91,8 @@ fn draw_fault_impact_plot(proof: &Proof) -> Canvas {
         for mark in map.points.iter().filter(|mark| mark.kind == *kind) {
             let worst: &mut (bool, u64) =
                 worst_by_column.entry((x(mark.second as f64) - PLOT_LEFT_PX) / INJECTION_MARK_WIDTH_PX).or_default();
-            // An `extra_ms` of 0 marks an invariant violation, which has no duration. Rank it as the longest possible
-            // harm.
+            // `extra_ms` is how much longer the fault's harm lasts because of the upgrade. It is 0 for an invariant
+            // violation, which has no duration, so rank that as the worst.
             *worst = (*worst).max((mark.is_flaw, if mark.extra_ms == 0 { u64::MAX } else { mark.extra_ms }));
         }
         for (column, (is_flaw, extra_ms)) in worst_by_column {

@@ -1,4 +1,4 @@
-//! Draws the timeline's lanes: one row for each node, or one area chart for each node pool if there are too many nodes.
+//! Draws the nodes in the timeline chart: one row per node, or one area chart per node pool if there are too many.
 
 use super::canvas::{Align, Canvas, LABEL_FONT_PX, SMALL_FONT_PX, text_width, truncate_to};
 use super::palette::{self, AXIS_LINE_COLOR, TEXT_COLOR, WHITE};

@@ -28,7 +28,7 @@ struct DashPattern {
     series_count: i32,
 }
 
-/// One data series, which is drawn in every panel of the chart.
+/// The results of one set of runs, such as one compared scenario, drawn as a line in every panel of the chart.
 struct ChartSeries<'a> {
     name: String,
     sweep: &'a SeedHistograms,
@@ -186,8 +186,8 @@ fn draw_series<'a>(
     }
 }
 
-/// The dashes of one series along a path. They depend on the position in the chart, so that the dashes of series with
-/// the same path interleave.
+/// Returns the start and end points of one series' dashes along `path`. Dashes are aligned to chart coordinates, so
+/// series that overlap take turns instead of hiding each other.
 fn dash_segments_for_series(path: &[(i32, i32)], pattern: DashPattern) -> Vec<[(i32, i32); 2]> {
     const SERIES_DASH_LENGTH_PX: i32 = 9;
     let mut dashes = Vec::new();

@@ -233,7 +233,7 @@ fn tick_interval(seconds: f64) -> f64 {
     interval.unwrap_or_else(|| (seconds / 12.0 / 86_400.0).ceil() * 86_400.0)
 }
 
-/// Groups the lanes by node pool, largest first, and merges the smallest pools if there are too many.
+/// Groups the timeline's node rows by pool, largest first, and merges the smallest pools if there are too many.
 fn group_by_pool(lanes: &[TimelineLane]) -> Vec<(String, Vec<&TimelineLane>)> {
     let mut pools: Vec<(String, Vec<&TimelineLane>)> = Vec::new();
     for lane in lanes {

@@ -93,7 +93,8 @@ fn sync_toml_value(value: &mut Value, wanted: &Value) {
     }
 }
 
-/// Whether two TOML scalars are equal. A preset name also equals its table form, `{ preset = NAME }`.
+/// Whether two TOML scalars are equal. The string `"NAME"` also equals the table `{ preset = "NAME" }`, because
+/// scenario files accept both forms.
 fn is_same_scalar(value: &Value, wanted: &Value) -> bool {
     let preset = wanted.as_inline_table().filter(|table| table.len() == 1).and_then(|table| table.get("preset"));
     let parts = |it: &Value| (it.as_str().map(str::to_owned), it.as_integer(), it.as_float(), it.as_bool());

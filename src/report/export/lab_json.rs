@@ -1,4 +1,4 @@
-//! JSON output of the `lab` commands, with the same content as `lab_text`.
+//! JSON output of the `rollproof lab` commands (training exercises), with the same content as their text output.
 
 use serde_json::{Map, Value as Json, json};
 
@@ -34,7 +34,7 @@ pub fn begin((number, lab): (usize, &Lab), file: &str) -> Json {
     lab_start_json(&lab.to_numbered_definition(number), file)
 }
 
-/// The output of `lab start` for one lab, whose main file to edit is `file`.
+/// The JSON output of `rollproof lab start` for one exercise. `file` is the main file that the student edits.
 pub(crate) fn lab_start_json(lab: &LabDefinition, file: &str) -> Json {
     json!({ "file": file, "exercise": lab_list_entry_json(lab) })
 }

@@ -103,7 +103,7 @@ fn findings_table(findings: &[Finding], tally: Option<String>) -> Vec<String> {
     lines
 }
 
-/// The unsimulated input and assumed values as a Markdown list, after an empty line.
+/// Returns an empty line and a Markdown list of the verdict's limitations, such as input that is not simulated.
 fn caveat_lines(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
     let paragraphs = caveats::labeled_verdict_caveat_paragraphs(caveats, verdict);
     let items = paragraphs.iter().map(|(label, paragraph)| format!("- **{label}**: {}", escape_md(paragraph)));

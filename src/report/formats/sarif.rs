@@ -109,8 +109,8 @@ fn render_sarif(run_or_proof: RenderedResult<'_>, origin: ResultOrigin<'_>) -> O
 fn sarif_results(run_or_proof: RenderedResult<'_>) -> Vec<SarifResult<'_>> {
     match run_or_proof {
         RenderedResult::Run(outcome, _) => {
-            // Report the run's verdict `reasons` only if it has no unaccepted findings, which would describe the same
-            // violations. An undecided run or a run from `sim::run` has none.
+            // Omit the verdict's `reasons` if there are findings that the user has not accepted, as both would describe
+            // the same violations. An undecided run has no such findings, and `sim::run` produces none.
             let has_unaccepted_findings = outcome.findings.iter().any(|finding| !finding.accepted);
             let reasons = outcome.reasons.iter().filter(|_| !has_unaccepted_findings);
             let reasons = reasons

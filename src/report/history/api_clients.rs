@@ -24,7 +24,7 @@ pub(crate) struct ApiClientSeries {
     pub(crate) steps: StepSeries<ApiClientCounts>,
 }
 
-/// Display names of the kinds of Kubernetes API client, indexed by the `*_SERIES_INDEX` constants.
+/// Display names of the kinds of Kubernetes API client, indexed by the `*_CLIENT_KIND_INDEX` constants.
 const API_CLIENT_KIND_NAMES: [&str; 4] = ["kubelets", "kube-proxies", "controllers", "ingress"];
 const KUBELET_CLIENT_KIND_INDEX: usize = 0;
 const KUBE_PROXY_CLIENT_KIND_INDEX: usize = 1;

@@ -1,4 +1,4 @@
-//! Groups the nodes of a run into timeline lanes. A replacement node shares the lane of the node that it replaces.
+//! Assigns each node to a row (lane) of the timeline. A replacement node shares the row of the node that it replaces.
 
 use std::collections::BTreeMap;
 
@@ -36,7 +36,7 @@ pub(crate) enum LaneKind {
     Pool(String),
 }
 
-/// Builds the lanes: group-wide upgrade steps first, then control-plane nodes, then node pools, each in node order.
+/// Builds the timeline's rows: steps that concern no single node, then control-plane nodes, then each pool's nodes.
 pub(crate) fn build_timeline_lanes(outcome: &Outcome, trace: &Trace) -> Vec<TimelineLane> {
     let mut lanes: Vec<TimelineLane> = Vec::new();
     let mut index_by_name: BTreeMap<String, usize> = BTreeMap::new();

@@ -1,4 +1,4 @@
-//! A run over time, as the timeline and the replay page show it: lanes of nodes and time series.
+//! Turns a run's trace into data for the timeline chart and the HTML replay: one row per node, and time series.
 
 pub(super) mod api_clients;
 pub(super) mod lanes;

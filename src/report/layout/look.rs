@@ -17,7 +17,8 @@ pub struct TerminalStyle {
 }
 
 impl TerminalStyle {
-    /// The line width of a report: longer lines are hard to read, and tables do not fit in shorter ones.
+    /// The terminal's width, clamped to 60 to 130 columns. Tables do not fit in fewer, and longer lines are hard to
+    /// read.
     pub(crate) fn clamped_columns(self) -> usize {
         self.columns.clamp(60, 130)
     }

@@ -37,7 +37,7 @@ pub(super) struct ReplayData {
     reasons: Vec<VerdictReason>,
     findings: Vec<findings::FindingRow>,
     safe: Vec<findings::KubernetesObjectRef>,
-    /// The unsimulated input and assumed values that limit the verdict.
+    /// Notes on the verdict's limitations, such as input that is not simulated or a guessed request rate.
     scope: Vec<String>,
     next: Vec<String>,
     tables: Vec<ReplaySummaryTable>,
@@ -217,7 +217,7 @@ fn page_header(outcome: &Outcome, trace: &Trace, command: &str) -> ReplayPageHea
     }
 }
 
-/// Parses the lines of a causal chain. A line without a time gets `fallback`.
+/// Parses lines such as `600.011 s web-1 is evicted`. A line without a timestamp gets the time `fallback`, in seconds.
 pub(super) fn parse_causal_chain(chain: &[String], fallback: f64) -> Vec<CausalChainEvent> {
     let step = |line: &String| match line.split_once(" s ").map(|(at, words)| (at.trim().parse::<f64>(), words)) {
         Some((Ok(at), words)) => (at, escape_control_chars(words), -1),

@@ -183,8 +183,8 @@ fn select_trace_records_to_display(
     }
     for (kind, records) in by_kind {
         let is_per_pod = matches!(kind, ReplayEventCategory::Pod | ReplayEventCategory::RoutingRules);
-        // Compute how many more events this category may add. Upgrade steps get only half of the free entries, so that
-        // some remain for node events.
+        // Compute how many events of this category still fit in the replay page's event list. Upgrade and rollout
+        // events get only half of the remaining space, so that some is left for node events.
         let free_entries = MAX_REPLAY_PAGE_EVENTS.saturating_sub(wanted.len())
             / if kind == ReplayEventCategory::UpgradeOrRollout { 2 } else { 1 };
         if include_pods || !is_per_pod {
@@ -217,10 +217,10 @@ fn node_of_trace_event(fact: &Fact) -> Option<NodeId> {
 /// The sentinel index for an event whose cause is not in the event list.
 const NO_CAUSE_EVENT_INDEX: u32 = u32::MAX;
 
-/// Maps each simulator event to an index in the HTML replay's event list. An event that is not listed gets the index of
-/// its nearest listed cause.
+/// Maps each simulator event to the index of its row in the HTML replay's event list. An event without a row maps to
+/// the row of its most recent cause that has one.
 fn displayed_index_by_sim_event(trace: &Trace, list_index_by_record: &BTreeMap<usize, usize>) -> Vec<u32> {
-    // If one simulator event produced several listed trace records, this map keeps the list index of the last.
+    // Map each simulator event to its row in the replay page's event list. If it has several rows, keep the last.
     let list_index_by_event = list_index_by_record
         .iter()
         .map(|(record, list_index)| (trace.records[*record].event, *list_index))
@@ -237,8 +237,8 @@ fn displayed_index_by_sim_event(trace: &Trace, list_index_by_record: &BTreeMap<u
     nearest
 }
 
-/// Returns the index in the HTML replay's event list of the nearest listed event that led to `event`, or
-/// `NO_CAUSE_EVENT_INDEX` if there is none.
+/// Finds the most recent direct or indirect cause of `event` that has a row in the HTML replay's event list. Returns
+/// that row's index, or `NO_CAUSE_EVENT_INDEX` if there is none.
 fn displayed_index_of_nearest_cause(event: u64, nearest: &[u32], trace: &Trace) -> u32 {
     trace.parent(event).and_then(|parent| nearest.get(parent as usize).copied()).unwrap_or(NO_CAUSE_EVENT_INDEX)
 }

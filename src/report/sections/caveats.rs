@@ -1,5 +1,5 @@
-//! The lines under a verdict that state its scope: unsimulated input, assumed values and problems that predate the
-//! upgrade.
+//! The report lines that list a verdict's limitations: input that is not simulated, settings that were guessed because
+//! the manifests do not give them, and problems that the cluster had before the upgrade.
 
 use crate::base::Collect;
 use crate::import::FACTS_FILE;
@@ -12,7 +12,8 @@ const MAX_LISTED_PRE_EXISTING_PROBLEMS: usize = 5;
 /// A report's note about manifest fields that are not simulated lists at most this many of their ids.
 const MAX_LISTED_UNSIMULATED_INPUT_IDS: usize = 5;
 
-/// The next step after a verdict that is undecided because of unsimulated input or assumed values.
+/// Tells the user what to do if the verdict is undecided because some input is not simulated, or because a missing
+/// setting was guessed. `None` if neither is the case.
 pub(crate) fn advice_for_undecided_verdict(caveats: &Caveats) -> Option<&'static str> {
     caveats.objection()?;
     Some(match caveats.open_gaps().next() {
@@ -29,7 +30,8 @@ pub(crate) fn is_caveats_section_printed(caveats: &Caveats, existing_problems: &
     !existing_problems.is_empty() || !labeled_verdict_caveat_paragraphs(caveats, verdict).is_empty()
 }
 
-/// Prints the scope of a verdict: unsimulated input, assumed values and problems that predate the upgrade.
+/// Prints the limitations of a verdict: input that is not simulated, settings that were guessed because the manifests
+/// do not give them, and problems that the cluster had before the upgrade.
 pub(crate) fn print_caveats_section(
     page: &mut Page,
     caveats: &Caveats,
@@ -66,7 +68,8 @@ pub(crate) fn print_caveats_section(
     }
 }
 
-/// The unsimulated input and assumed values as labelled paragraphs, for a report that does its own layout.
+/// Returns the limitations of a verdict as `(label, paragraph)` pairs: input that is not simulated, and settings that
+/// were guessed because the manifests do not give them.
 pub(crate) fn labeled_verdict_caveat_paragraphs(caveats: &Caveats, verdict: Verdict) -> Vec<(&'static str, String)> {
     let open = caveats.open_gaps().map(|gap| ("Gap", gap.warning_text()));
     let accepted =
@@ -96,8 +99,8 @@ fn notes_on_caveats_not_affecting_verdict(caveats: &Caveats, verdict: Verdict) -
         Coverage { workloads: 1.., with_clients: 0 } => {
             notes.push("no requests are judged, because no workload has clients".to_owned());
         }
-        // Say how many workloads have clients only for scenarios imported from manifests, which have assumed values.
-        // Someone who wrote the scenario by hand already knows.
+        // Say how many workloads have clients only if the manifest import had to guess settings, such as request rates.
+        // The author of a hand-written scenario already knows which workloads have clients.
         Coverage { workloads, with_clients } if with_clients < workloads && !caveats.assumptions.is_empty() => {
             notes.push(format!(
                 "requests are judged for {with_clients} of {workloads} workloads; the rest have no clients"

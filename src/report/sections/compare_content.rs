@@ -27,7 +27,8 @@ pub(crate) enum VariantStatus {
     Safe,
     /// No run of the variant failed, but some run was undecided or did not complete, or a scheduled fault did not fire.
     Inconclusive,
-    /// The compared scenario violates an objective on some seed, or one injected fault does avoidable harm to it.
+    /// The compared scenario fails its pass criteria on some seed, or a single injected fault causes harm that a
+    /// different upgrade plan would avoid.
     Unsafe,
 }
 
@@ -82,7 +83,7 @@ pub(crate) struct MetricTable {
     pub(crate) title: &'static str,
     /// A sentence that applies to the whole table; may be empty.
     pub(crate) note: String,
-    /// The index in the ranking of the variant in the first row.
+    /// The zero-based rank of the compared scenario that the table's first row shows.
     pub(crate) first_row_index: usize,
     pub(crate) columns: Vec<MetricColumn>,
 }
@@ -105,7 +106,7 @@ impl MetricColumnLabels {
         MetricColumnLabels { short_heading, long_heading, definition, placeholder: "-" }
     }
 
-    /// Builds the column with one cell for each item, or returns `None` if no item has a value.
+    /// Builds the table column by calling `cell_text` for each row in `items`. `None` if no row has a value.
     fn column<T>(self, items: &[T], cell_text: impl Fn(&T) -> Option<String>) -> Option<MetricColumn> {
         let cells = items.iter().map(cell_text).collect_vec();
         cells.iter().any(Option::is_some).then(|| MetricColumn {
@@ -307,7 +308,8 @@ pub(crate) fn ranking_method_text(comparison: &Comparison) -> String {
     )
 }
 
-/// Labelled report lines for a comparison's overridden settings, shared infrastructure and warnings.
+/// Returns `(label, text)` notes on how a comparison was set up: overridden settings, injected fault kinds,
+/// infrastructure settings that were made equal for all compared scenarios, and warnings.
 pub(crate) fn labeled_assumptions(comparison: &Comparison) -> Vec<(&'static str, String)> {
     let mut warned: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for row in &comparison.rows {
@@ -331,7 +333,8 @@ pub(crate) fn assumptions_section_notes(comparison: &Comparison) -> Vec<(&'stati
     notes
 }
 
-/// Lines that explain a variant's result. An indented line belongs to the line before it.
+/// Lines that explain one compared scenario's result, such as the causes of a failure and the final state of its nodes.
+/// An indented line belongs to the line before it.
 pub(crate) fn variant_detail_lines(row: &VariantResult, seeds: u64) -> Vec<String> {
     let mut lines = row.mechanism.iter().map(|line| reformat_timestamp(line)).collect_vec();
     for (fault, missed) in &row.faults_missed {

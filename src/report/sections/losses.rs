@@ -15,7 +15,8 @@ use crate::world::messages::fact::LossCause;
 const MAX_LOSS_BREAKDOWN_ROWS: usize = 5;
 const LOSS_BAR_MAX_WIDTH_COLUMNS: u64 = 14;
 
-/// Prints the REQUESTS section, or the LOST section if requests were lost or at risk.
+/// Prints the report's section on client requests. Its heading is LOST if any request was lost or could have been, and
+/// REQUESTS otherwise.
 pub(crate) fn print_requests_section(page: &mut Page, outcome: &Outcome) {
     let requests = &outcome.requests;
     if requests.lost == 0 && requests.exposed_s <= 0.0 {
@@ -63,7 +64,7 @@ fn loss_causes_by_count_descending(lost_by_cause: &BTreeMap<String, u64>) -> Vec
     causes
 }
 
-/// Prints the workloads or client groups that lost requests or were at risk, those with the most losses first.
+/// Prints the workloads or client groups that lost requests or risked losing some, the most losses first.
 fn print_loss_breakdown(page: &mut Page, heading: &str, shares: &BTreeMap<String, Share>) {
     let mut hit = shares.iter().filter(|(_, share)| share.lost > 0 || share.exposed_s > 0.0).collect_vec();
     hit.dyn_sort_by_key(|(name, share)| (Reverse(share.lost), (*name).clone()));

@@ -11,14 +11,14 @@ const CAUSAL_CHAIN_EVENTS_SHOWN_AT_START: usize = 3;
 /// The number of events printed from the end of a causal chain that is too long to print in full.
 const CAUSAL_CHAIN_EVENTS_SHOWN_AT_END: usize = 5;
 
-/// Returns the reasons for a run's verdict, without those that only report unsimulated input or assumed values. Those
-/// come last in `outcome.reasons`, and reports show them separately.
+/// Returns the reasons for a run's verdict, except those that only say that some input is not simulated or that a
+/// missing setting was guessed. Those come last in `outcome.reasons`, and reports show them separately.
 pub(crate) fn reasons_excluding_caveats(outcome: &Outcome) -> &[Reason] {
     &outcome.reasons[..outcome.reasons.partition_point(|reason| !reason.is_caveat())]
 }
 
-/// Prints the chain of events that led to the run's worst problem. Uses the first unaccepted finding that has a chain,
-/// or the first invariant violation if the run has no findings (as with `sim::run`).
+/// Prints the chain of events that led to the run's worst problem, skipping problems that the user has accepted. If the
+/// outcome has no `findings` (`sim::run` produces none), uses the first invariant violation.
 pub(crate) fn print_causal_chain(page: &mut Page, outcome: &Outcome) {
     let findings = outcome.findings.iter().filter(|finding| !finding.accepted).map(|finding| {
         let run = if finding.after_unblocking { ", once nothing blocks the drains" } else { "" };

@@ -9,8 +9,8 @@ use crate::report::figures::{counted, format_count, format_duration, listed};
 use crate::report::layout::page::{Page, Tone};
 use crate::sim::outcome::Verdict;
 
-/// How many upgrade plan flaws (ways in which a fault does avoidable harm) a report describes in full. The rest get one
-/// line each.
+/// The most flaws that a report describes in full; the rest get one line each. A flaw is harm from a fault that a
+/// different upgrade plan would avoid.
 const MAX_PLAN_FLAWS_DESCRIBED_IN_FULL: usize = 4;
 /// The most entries in each of the lists of avoidable harm (flaws) and unavoidable harm (residual risks).
 const MAX_FAULT_RISKS_PER_REPORT_LIST: usize = 12;
@@ -21,12 +21,12 @@ const MIN_PROBABILITY_SHOWN_AS_PERCENT: f64 = 0.01;
 
 pub(crate) const FILE_LOCATION_LABEL: &str = "file";
 
-/// Formats a number of injected faults as a report label.
+/// Formats a number of injected faults: `no fault`, `1 fault` or `2 faults`.
 pub(crate) fn fault_count_label(number: u32) -> String {
     if number == 0 { "no fault".to_owned() } else { counted(u64::from(number), "fault") }
 }
 
-/// Summarizes a proof's (fault search's) result for one number of injected faults, with its number of runs.
+/// Summarizes the result of the runs with a given number of injected faults, and says how many runs there were.
 pub(crate) fn fault_count_result_summary(level: &FaultCountVerdict) -> String {
     match level.verdict {
         Some(_) => format!("{} ({})", level.summary, counted(level.runs, "run")),
@@ -34,7 +34,7 @@ pub(crate) fn fault_count_result_summary(level: &FaultCountVerdict) -> String {
     }
 }
 
-/// Prints a line for each number of injected faults, and a note if some candidate injections were skipped.
+/// Prints the verdict for each number of injected faults, and a note if not all possible faults were simulated.
 pub(crate) fn print_results_by_fault_count(page: &mut Page, proof: &Proof) {
     for level in &proof.levels {
         let (tone, sign) = match level.verdict {
@@ -49,7 +49,8 @@ pub(crate) fn print_results_by_fault_count(page: &mut Page, proof: &Proof) {
     skipped_fault_injections_note(proof).iter().for_each(|note| page.paragraph("  ", note));
 }
 
-/// A note that says how many of the possible fault injections were simulated. `None` if no injection was skipped.
+/// A note that says how many of the possible faults (by kind, target and time) or pairs of faults were simulated.
+/// `None` if none was skipped.
 pub(crate) fn skipped_fault_injections_note(proof: &Proof) -> Option<String> {
     if let Some(stage) = proof.stages.last().filter(|_| proof.stopped_after_screening) {
         return Some(format!(
@@ -116,7 +117,7 @@ pub(crate) fn print_unavoidable_fault_risks(page: &mut Page, proof: &Proof) {
     assumed_fault_rate_footnote(proof).iter().for_each(|text| page.paragraph("  ", text));
 }
 
-/// The labelled paragraphs that describe a flaw (avoidable harm from a fault).
+/// Returns `(label, text)` paragraphs on avoidable harm from a fault: its cause, the fault kinds and the fix.
 pub(crate) fn plan_flaw_detail_paragraphs(flaw: &Risk) -> Vec<(&'static str, String)> {
     let kinds =
         flaw.by_fault.iter().take(MAX_FAULT_KINDS_LISTED_PER_FLAW).map(|trigger| trigger.kind.as_str()).collect_vec();
@@ -139,7 +140,8 @@ fn format_fix_with_test_status(fix: &FlawFix) -> String {
     format!("{} ({})", fix.description, if fix.tested { "tested" } else { "not confirmed" })
 }
 
-/// Describes the harm in the worst simulation run recorded in `risk`, compared with the same faults without an upgrade.
+/// Describes the harm that a fault caused in its worst run, such as the length of an outage, and how long that harm
+/// lasts without an upgrade.
 pub(crate) fn describe_worst_run_impact(risk: &Risk) -> String {
     let worst = &risk.worst;
     let subject = worst.workload.as_deref().unwrap_or("the cluster");
@@ -212,8 +214,8 @@ pub(crate) fn describe_fault_rate(rate: FailureRate) -> String {
     }
 }
 
-/// Returns a footnote that defines the report's term "window" and states the fault rate that its probabilities assume.
-/// `None` if the proof has no probabilities.
+/// Returns the report's footnote on how often faults are assumed to occur. It also defines "window", the time during
+/// which a fault would cause a given harm. `None` if the proof has no probabilities.
 pub(crate) fn assumed_fault_rate_footnote(proof: &Proof) -> Option<String> {
     proof.risks.flaw_total.or(proof.risks.residual_total)?;
     Some(format!(

@@ -137,8 +137,8 @@ mod tests {
         let stopped_at = |seconds: f64| {
             let mut trace = fixtures::small_trace();
             trace.records.retain(|record| record.at.secs_f64() < seconds);
-            // Count the machines launched in the shortened trace, so that the names of nodes launched later can be
-            // removed too.
+            // The trace was cut off at `seconds`. Count the machines launched before then, so that the names of later
+            // nodes can be removed too.
             let launched = trace.records.iter().filter(|record| matches!(record.fact, Fact::MachineLaunched { .. }));
             let nodes = 6 + launched.count();
             trace.names.nodes = trace.names.nodes.iter().take(nodes).cloned().collect();

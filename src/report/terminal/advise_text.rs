@@ -144,7 +144,8 @@ fn print_setting_change_effects(page: &mut Page, changes: &[AdvisedChange]) {
     }
 }
 
-/// Summarizes the advice for one seed: a line for each problem and its fix, then the result with the changes applied.
+/// Summarizes the fixes found for one failed run: a line for each of the first problems and its fix, then whether the
+/// same seed passes with the fixes applied.
 pub fn next(advice: &Advice) -> Vec<String> {
     const MAX_SUMMARIZED_PROBLEMS: usize = 3;
     let fixes = advice.fixes.iter().map(|fix| &fix.finding).chain(&advice.findings);

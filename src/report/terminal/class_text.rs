@@ -11,7 +11,7 @@ use crate::report::safe::{columns, padded};
 /// Width of a student's name, in columns. A longer name gets a line of its own.
 const STUDENT_NAME_WIDTH_COLUMNS: usize = 16;
 
-/// Renders the progress in all lab folders.
+/// Renders a text overview of students' progress in their lab exercises.
 pub fn page(class: &[LabProgress], style: impl Into<TerminalStyle>) -> String {
     lab_progress_overview(&class.iter().map(StudentProgressRow::from).collect_vec(), style.into())
 }

@@ -242,7 +242,7 @@ fn print_prediction_interval_coverage(page: &mut Page, tests: &[Coverage]) {
     }
 }
 
-/// Prints how well the metrics fit for each measured Kubernetes version, if there are several.
+/// Prints how well the simulation matches real measurements for each Kubernetes version, if there are several.
 fn print_fit_by_k8s_version(page: &mut Page, families: &[ExperimentResult]) {
     let mut by_version = BTreeMap::<&str, (Totals, [usize; 2])>::new();
     for setting in families.iter().flat_map(|experiment| &experiment.settings) {

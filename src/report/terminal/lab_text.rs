@@ -58,7 +58,8 @@ pub fn hint((number, of): (usize, usize), hint: &str, style: impl Into<TerminalS
     page.finish()
 }
 
-/// A hint's text, followed by its edits. The lines of a file keep their indentation, so that they can be pasted.
+/// Formats a lab hint: its text, then the file edits that it suggests. The edits keep their indentation, so that they
+/// can be pasted.
 pub(crate) fn hint_with_edits(hint: &LabHint) -> String {
     let mut parts = vec![hint.text.clone()];
     for edit in &hint.edits {

@@ -43,7 +43,7 @@ pub struct WrittenPatch<'p> {
 pub struct PatchProcedure {
     /// A sentence that tells the user what running `commands` achieves. The wording may change between releases.
     pub purpose: String,
-    /// The commands to run in one shell, each as its words.
+    /// The commands to run in one shell. Each is a program name followed by its arguments.
     pub commands: Vec<Vec<String>>,
 }
 

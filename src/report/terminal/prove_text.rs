@@ -15,7 +15,7 @@ use crate::report::sections::finding_list::{self, FindingListOptions};
 use crate::report::sections::{caveats, risk_text};
 use crate::sim::outcome::Verdict;
 
-/// The maximum number of fault kinds that are listed for each stage of the search.
+/// The most fault kinds with failing runs that the report lists under each summary of a group of runs.
 const MAX_LISTED_FAULT_KINDS: usize = 6;
 /// The number of lines printed from the end of the transcript of the smallest failing run (the counterexample).
 const TRANSCRIPT_TAIL_LINE_COUNT: usize = 10;
@@ -53,7 +53,7 @@ pub fn render_within(proof: &Proof, style: &Style, columns: usize) -> String {
     page.finish()
 }
 
-/// The suggested next steps after a proof: its tested fixes if it has any, or else general advice for its verdict.
+/// Returns the next steps to suggest after `rollproof prove`: the fixes that it tested, or else general advice.
 fn proof_next_steps(proof: &Proof) -> Vec<String> {
     if !proof.next.is_empty() {
         return proof.next.clone();
@@ -237,8 +237,8 @@ fn proof_stage_summary(stage: &ProofStage, proof: &Proof) -> String {
     }
 }
 
-/// The fault search stops runs at recovery and skips equivalent faults. Describes whether a random sample of runs
-/// without those shortcuts gave the same results.
+/// To save time, `rollproof prove` stops a run once the cluster recovers from its fault, and skips equivalent faults.
+/// This describes whether a random sample of runs without those shortcuts found the same failures.
 fn describe_search_pruning_cross_check(proof: &Proof) -> String {
     let checks = ShortcutChecks::of(&proof.batches);
     let mut summary = match (checks.both_ways, checks.refuted_to_the_end, checks.refuted_until_over) {
@@ -261,8 +261,8 @@ fn describe_search_pruning_cross_check(proof: &Proof) -> String {
     summary + if missed { "; --all may find more failures" } else { "" }
 }
 
-/// Summarizes the search stage that injects two faults per run. `first_fault_count` is the number of different
-/// injections that were tried as the earlier of the two.
+/// Summarizes the runs of `rollproof prove` that had two injected faults each. `first_fault_count` is the number of
+/// different faults that were tried as the earlier of the two.
 fn fault_pairs_summary(stage: &ProofStage, proof: &Proof, first_fault_count: u64, refuted: &str) -> String {
     let tally = &stage.tally;
     let before = format_count(stage.placements_before.unwrap_or_default());

@@ -23,12 +23,13 @@ pub use self::ReportDestination as Read;
 pub struct Style {
     /// Whether to use colour. No report relies on it for meaning.
     pub color: bool,
-    /// The words of the command that reproduces the report. If empty, a command is built from the scenario's name.
+    /// The command line that reproduces the report, split into arguments. If empty, one is built from the run's
+    /// scenario name, strategy and seed.
     pub command: Vec<String>,
 }
 
-/// The text timeline shows the first this many nodes or node groups. Of the next this many, it shows those whose
-/// upgrade is unfinished.
+/// The text report's timeline has a row for at most this many nodes or node groups. Further ones get a row only if
+/// their upgrade is unfinished and they are among the first `2 * MAX_TIMELINE_ROWS`.
 const MAX_TIMELINE_ROWS: usize = 12;
 /// The maximum number of lines of the upgrade tool's output that are printed.
 const MAX_UPGRADE_TOOL_OUTPUT_LINES: usize = 3;
@@ -50,8 +51,8 @@ pub fn render(outcome: &Outcome, trace: Option<&Trace>, style: &Style) -> String
     render_for(outcome, trace, style, ReportDestination::Window(DEFAULT_COLUMNS))
 }
 
-/// [`render`] for the given destination. The verdict, its reason and the next step come first, so that they fit on a
-/// screen of 24 lines.
+/// Like [`render`], but for a terminal of any width or for a file. The verdict, its reason and the next step come
+/// first, so that they fit on a screen of 24 lines.
 pub fn render_for(outcome: &Outcome, trace: Option<&Trace>, style: &Style, destination: ReportDestination) -> String {
     let (columns, reproduce_label) = match destination {
         ReportDestination::Window(columns) => (columns, "reproduce:"),
@@ -83,7 +84,7 @@ pub fn render_for(outcome: &Outcome, trace: Option<&Trace>, style: &Style, desti
     page.finish()
 }
 
-/// The words of the command that reproduces the report.
+/// Returns the command line that reproduces the run, split into arguments.
 fn reproduce_command(outcome: &Outcome, style: &Style) -> Vec<String> {
     if !style.command.is_empty() {
         return style.command.clone();

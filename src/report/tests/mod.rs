@@ -1,4 +1,4 @@
-//! Test data that the reports share.
+//! Test fixtures shared by the unit tests of the report modules.
 
 #[path = "../../../tests/common/report_fixtures.rs"]
 pub(super) mod fixtures;

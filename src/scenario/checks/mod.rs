@@ -146,7 +146,7 @@ fn check_strategy_settings(input: &CrossTableCheckInput<'_, '_>, problems: &Diag
     let own = |pool: &ParsedPool| Some((pool.strategy.as_ref()?.effective_settings(input.strategy), pool.spec.count));
     let mut reported = BTreeSet::new();
     for (values, nodes) in std::iter::once(shared).chain(input.pools.iter().filter_map(own)) {
-        // A node pool that inherits from `[strategy]` has the same problems as that table, so report each only once.
+        // Node pools inherit settings from `[strategy]`, so one bad value can show up in several pools. Report it once.
         let objections =
             check_upgrade_settings(&values, nodes).into_iter().map(|objection| objection.into_diagnostic(&values));
         objections
@@ -177,7 +177,8 @@ fn check_workload_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
         problems.report(Diagnostic::warning(code::VALUE, message, app.key_location("pre_stop")).help(help));
     }
     let uses_max_skew = matches!(spec.spread, Spread::Hosts(_) | Spread::Zones(_));
-    // `rollproof check --resolved` writes `max_skew = 1` for every workload, so warn only about higher values.
+    // Warn about an unused `max_skew` only if it is above 1. `rollproof check --resolved` prints `max_skew = 1` for
+    // every workload, and that output must load again without warnings.
     if let (Some(place), false, 2..) =
         (app.fields.location_if_set("max_skew"), uses_max_skew, app.fields.values.count("max_skew"))
     {

@@ -38,8 +38,9 @@ pub(crate) fn check_kubelet_skew(input: &CrossTableCheckInput<'_, '_>, problems:
     }
 }
 
-/// Reports node pools that run workloads and are not upgraded, if the resulting version skew violates the provider's
-/// policy but not that of Kubernetes. The simulation itself finds violations of the Kubernetes policy.
+/// Reports node pools that are left out of the upgrade although they run workloads, if their kubelets would fall
+/// further behind than the cloud provider allows. Violations of Kubernetes' own version skew policy are not reported
+/// here, because the simulation finds them.
 fn check_skew_of_skipped_pools(input: &CrossTableCheckInput<'_, '_>, policy: SkewPolicy, problems: &Diagnostics) {
     let (from, to) = (input.spec.control_plane.from, input.spec.control_plane.to);
     if policy.allows_kubelet_skew(from, to) || !SkewPolicy::Kubernetes.allows_kubelet_skew(from, to) {

@@ -41,8 +41,8 @@ impl ComparisonAxisValue {
     }
 }
 
-/// Reads the dimensions of a comparison, in the order in which their changes are applied. The result is meaningless if
-/// an error was reported.
+/// Reads what a comparison varies: `[[variant]]` tables, strategies and `--vary` keys. The axes are returned in the
+/// order in which they are applied to the scenario. The result is meaningless if an error was reported.
 pub(super) fn read_comparison_axes(
     variant_tables: Vec<VariantTable>,
     request: &GridRequest,

@@ -45,11 +45,12 @@ pub struct GridRequest {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Grid {
-    /// The dimensions that were varied.
+    /// The dimensions along which the compared scenarios differ, such as the strategy or one scenario key.
     pub factors: Vec<Factor>,
     /// A description of each variant of the comparison.
     pub cells: Vec<Cell>,
-    /// Notes for the user, one for each strategy that was moved to the cloud provider of the other compared strategies.
+    /// Notes for the user. Each says that a provider-independent upgrade strategy was simulated on the same cloud
+    /// provider as the other strategies, so that they are compared on the same cluster.
     pub shared_infrastructure: Vec<String>,
 }
 
@@ -67,9 +68,10 @@ pub struct Factor {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Cell {
-    /// The variant's name, which is unique in the grid.
+    /// The name of this scenario variant, which is unique within the comparison.
     pub name: String,
-    /// The variant's short name, in which each key path is cut to its last key if that is unambiguous.
+    /// A short form of the variant's name, with key paths abbreviated where that is unambiguous: `app.web.pre_stop`
+    /// becomes `pre_stop`.
     pub label: String,
     /// For each varied dimension of the comparison, the index of this variant's value.
     pub levels: Vec<usize>,
@@ -97,7 +99,8 @@ pub fn expand(base: &Scenario, request: &GridRequest) -> Result<(Grid, Vec<Scena
     if sources.get(SCENARIO_FILE_SOURCE_ID).is_none() {
         sources.add(base.name.as_str(), "");
     }
-    // This empty source is a marker: every source with a higher id is an argument from `request`.
+    // Add an empty input text only to get its id. Every text added later has a higher id, which identifies it as a
+    // command-line argument from `request`.
     let request_start = sources.add("", "");
     let mut root = base.table.clone();
     let axes = factors::read_comparison_axes(variant::take_variant_tables(&mut root), request, &mut sources, &problems);
@@ -233,7 +236,7 @@ fn unknown_setting_error(message: String, place: InputLocation) -> Diagnostic {
     Diagnostic::error(code::UNKNOWN_KEY, message, place).help("run `rollproof show STRATEGY` to list its settings")
 }
 
-/// Reports the command line's settings that no variant of the comparison uses.
+/// Reports an error for each strategy setting given on the command line that none of the compared strategies has.
 fn reject_settings_no_strategy_uses(variants: &[UnvalidatedVariant], request_start: SourceId) {
     let used = variants.iter().flat_map(|draft| strategy_key_locations(&draft.root).into_keys()).collect_set();
     for draft in variants {

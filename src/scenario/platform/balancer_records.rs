@@ -168,7 +168,8 @@ const fn api_load_balancer_settings(defaults: &ApiBalancerDefaults) -> [Setting;
     ]
 }
 
-/// Defines the settings for how long a change in health or registration takes to affect new connections.
+/// Defines the settings for how long an API load balancer takes to act on a change, such as an API server becoming
+/// unhealthy or being deregistered.
 const fn propagation_delay_settings(defaults: &ApiBalancerDefaults) -> [Setting; 3] {
     [
         dist_setting(

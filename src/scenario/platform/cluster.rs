@@ -194,7 +194,7 @@ fn read_control_plane(
         hops: Vec::new(),
         replicas: own.values.count("replicas") as u32,
         zones: own.values.count("zones") as u32,
-        // `managed` depends on `[strategy]`, so it is set after that table has been read.
+        // Placeholder: whether the control plane is managed depends on `[strategy]`, which is read later.
         managed: false,
         schedulable: own.values.flag("schedulable"),
         kubelets_balanced: own.values.choice("kubelet_to") == "load-balancer",

@@ -88,7 +88,7 @@ pub(crate) static API_SERVER_TABLE: TableDefinition = TableDefinition::new(&defi
     &["kubernetes apiserver pkg/server/config.go"],
 ))
 .with_optionals(&[&OPTIONAL_LIVENESS_FAILURE_THRESHOLD]);
-/// Source of the modelled behaviour: kops upup/models/nodeup.
+/// The failureThreshold of kube-apiserver's liveness probe. Source: kops upup/models/nodeup.
 static OPTIONAL_LIVENESS_FAILURE_THRESHOLD: OptionalSetting = OptionalSetting::unset_by_default(
     "by-tool",
     &count_setting(
@@ -268,7 +268,8 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
         CONTROLLER_WORKER_DEFAULTS_SOURCE,
     ),
 ];
-/// Source of the modelled behaviour: kubernetes pkg/controller/nodelifecycle/config/v1alpha1/defaults.go.
+/// kube-controller-manager's `--node-monitor-grace-period`. Source: kubernetes
+/// pkg/controller/nodelifecycle/config/v1alpha1/defaults.go.
 static OPTIONAL_NODE_MONITOR_GRACE_PERIOD: OptionalSetting = OptionalSetting::unset_by_default(
     "by-version",
     &interval_setting(
@@ -278,7 +279,8 @@ static OPTIONAL_NODE_MONITOR_GRACE_PERIOD: OptionalSetting = OptionalSetting::un
         "kubernetes PR 126287: the node monitor grace period is 40 s before 1.32, and 50 s since",
     ),
 );
-/// Source of the modelled behaviour: kubernetes pkg/controller/nodelifecycle/config/v1alpha1/defaults.go.
+/// Whether pods are evicted from a failed node by a NoExecute taint or after `--pod-eviction-timeout`. Source:
+/// kubernetes pkg/controller/nodelifecycle/config/v1alpha1/defaults.go.
 static OPTIONAL_POD_EVICTION_MODE: OptionalSetting = OptionalSetting::unset_by_default(
     "by-version",
     &setting(
@@ -332,7 +334,7 @@ static ETCD_SETTINGS: [Setting; 3] = [
         "etcd op-guide/performance and hardware pages: under 10 ms at the 99th percentile on SSDs",
     ),
 ];
-/// Source of the modelled behaviour: etcd embed/config.go.
+/// Whether etcd runs a Raft pre-vote before each election (`--pre-vote`). Source: etcd embed/config.go.
 static OPTIONAL_ETCD_PRE_VOTE: OptionalSetting = OptionalSetting::unset_by_default(
     "by-version",
     &bool_setting(
@@ -367,7 +369,7 @@ static OPTIONAL_KUBE_PROXY_MIN_SYNC_PERIOD: OptionalSetting = OptionalSetting::u
          10 s (cluster/gce/gci/configure-helper.sh)",
     ),
 );
-/// Source of the modelled behaviour: kubernetes pkg/kubelet/kubelet.go.
+/// How long the kubelet takes to reclaim a terminated pod's resources. Source: kubernetes pkg/kubelet/kubelet.go.
 static OPTIONAL_POD_RESOURCE_RECLAIM_DELAY: OptionalSetting = OptionalSetting::unset_by_default(
     "by-version",
     &dist_setting(

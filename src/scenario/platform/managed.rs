@@ -72,8 +72,8 @@ impl ControlPlaneHosting {
         }
     }
 
-    /// Checks the stages of the `plan` strategy. Warns if they upgrade a managed control plane, or if they upgrade the
-    /// workers but not a self-hosted control plane.
+    /// Checks a user-defined upgrade plan (strategy `plan`). Warns if one of its stages upgrades a managed control
+    /// plane, or if the plan upgrades the workers but leaves a self-hosted control plane behind.
     pub(crate) fn check_plan_stages_for_control_plane(
         strategy: &SelectedStrategy,
         control_plane: &ControlPlaneSpec,

@@ -84,7 +84,7 @@ pub(crate) fn read_node_pools(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec
     pools
 }
 
-/// Builds the simulated controller that removes the nodes that a node group's zone rebalancing selects.
+/// Builds the simulated controller that drains and terminates nodes when a node group rebalances itself across zones.
 pub(crate) fn build_zone_rebalancer(pools: &[ParsedPool]) -> ZoneRebalancer {
     let rebalanced = pools.iter().enumerate().filter(|(_, pool)| pool.spec.group.rebalance);
     ZoneRebalancer::new(

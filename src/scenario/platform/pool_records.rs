@@ -240,7 +240,7 @@ static IN_PLACE_HOST_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults 
     volume_attach_time: "\"0s\"",
 });
 
-/// Source of the modelled behaviour: kubernetes pkg/kubelet/nodeshutdown.
+/// How long a node delays its shutdown so that pods can terminate. Source: kubernetes pkg/kubelet/nodeshutdown.
 static OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD: OptionalSetting = OptionalSetting::unset_by_default(
     "by-tool",
     &duration_setting(
@@ -470,7 +470,7 @@ pub(crate) static CLOUD_SETTINGS_TABLE: TableDefinition = TableDefinition::new(&
     &["AWS Service Quotas; Compute Engine quotas"],
 ))
 .with_optionals(&[&OPTIONAL_INSTANCE_QUOTA]);
-/// Source of the modelled behaviour: AWS Service Quotas; Compute Engine quotas.
+/// How many instances the cloud account may run at once. Source: AWS Service Quotas; Compute Engine quotas.
 static OPTIONAL_INSTANCE_QUOTA: OptionalSetting = OptionalSetting::unset_by_default(
     "unlimited",
     &count_setting(

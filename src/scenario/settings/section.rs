@@ -12,9 +12,9 @@ use crate::scenario::cloud::PresetNameAndSource;
 
 #[derive(Debug)]
 pub(crate) struct TableDefinition {
-    /// Settings that always have a value.
+    /// The table's name, its description, and those of its settings that always have a value.
     pub(crate) entry: &'static CatalogEntry,
-    /// Settings that a keyword such as `none` can leave without a value.
+    /// The table's settings that can be turned off with a keyword such as `none`.
     pub(crate) optionals: &'static [&'static OptionalSetting],
 }
 
@@ -31,7 +31,7 @@ impl TableDefinition {
 /// A setting that a keyword can leave without a value, as in `restart = "never"`.
 #[derive(Debug)]
 pub(crate) struct OptionalSetting {
-    /// The setting's definition, wrapped in an `CatalogEntry` that has no other settings.
+    /// The setting's definition, wrapped in a `CatalogEntry` that has no other settings.
     pub(crate) entry: CatalogEntry,
     /// The keyword that means "no value", such as `none` or `never`.
     pub(crate) disabling_keyword: &'static str,
@@ -101,7 +101,7 @@ pub(crate) struct TableValues {
 }
 
 impl TableValues {
-    /// Reads every setting of `section`. The caller must finish the reader.
+    /// Reads every setting that `section` defines from a TOML table. The caller must then call `finish` on the reader.
     pub(crate) fn read(section: &'static TableDefinition, reader: &mut Reader<'_>) -> TableValues {
         let values = crate::config::read(section.entry, reader);
         let optionals = section.optionals.iter().map(|optional| optional.read(reader)).collect_vec();
@@ -237,7 +237,8 @@ pub(crate) fn find_name_index_or_report<'n>(
     known_names: impl Iterator<Item = &'n str> + Clone,
 ) -> Option<usize> {
     let found = known_names.clone().position(|candidate| candidate == name);
-    // An empty name in `known_names` failed to parse and may be the one that was meant, so report no second error.
+    // An empty string in `known_names` stands for a name that failed to parse. It may be the one that `name` refers to,
+    // so do not report a second error.
     if found.is_none() && !known_names.clone().any(str::is_empty) {
         let message = format!("`{}`: there is no {kind_noun} `{name}`", item.path());
         let help = match nearest(name, known_names.clone()) {

@@ -23,7 +23,7 @@ pub(crate) struct ClusterForFaultTargets<'c> {
 }
 
 impl ClusterForFaultTargets<'_> {
-    /// Converts the name of a node in a `nodes` list to its pool's name and its position there, such as `workers-2`.
+    /// Converts a node's own name, as given in a `nodes` list, to the form `POOL-N`, such as `workers-2`.
     fn pool_and_index_name_of_node(self, name: &str) -> Option<String> {
         let pools = self.spec.pools.iter().map(|pool| pool.name.as_str()).zip(&self.layout.pools);
         std::iter::once(("master", &self.layout.control_plane)).chain(pools).find_map(|(prefix, group)| {
@@ -35,8 +35,8 @@ impl ClusterForFaultTargets<'_> {
 #[derive(Default)]
 pub(crate) struct ParsedFaults {
     pub(crate) specs: Vec<FaultSpec>,
-    /// The faults that fire at a percentage of the upgrade, as pairs of an index into `specs` and that percentage. The
-    /// public [`Trigger`] cannot get a new variant, so their `trigger` is [`placeholder_for_percent_trigger`].
+    /// The faults that are injected once the upgrade reaches a percentage, as (index into `specs`, percentage). Adding
+    /// a [`Trigger`] variant would break the public API, so these use [`placeholder_for_percent_trigger`].
     pub(crate) progress_triggers: Vec<(usize, Ratio)>,
 }
 
@@ -48,7 +48,8 @@ impl ParsedFaults {
     }
 }
 
-/// The placeholder trigger of a fault that a runbook's `fault` command injects. It names a phase that never starts.
+/// A dummy trigger that never fires by itself. It marks a fault that is instead injected when the upgrade script (the
+/// runbook) reaches its `fault` command.
 pub(crate) const RUNBOOK_FAULT_PLACEHOLDER_TRIGGER: Trigger =
     Trigger::Phase { unit: UpgradeUnitRef::Cluster, phase: StepPhase::Rebalancing, offset: Span::ZERO };
 
@@ -64,13 +65,13 @@ impl From<Trigger> for FaultTiming {
     }
 }
 
-/// The placeholder trigger of a fault that fires `offset` after a percentage of the upgrade. `Trigger` has no variant
-/// for that, so this names a phase that never starts for the cluster as a whole.
+/// Builds the dummy trigger that marks a fault as due `offset` after the upgrade reaches some percentage. `Trigger` has
+/// no variant for that, so this uses a cluster-wide upgrade phase that never occurs.
 const fn placeholder_for_percent_trigger(offset: Span) -> Trigger {
     Trigger::Phase { unit: UpgradeUnitRef::Cluster, phase: StepPhase::Transition, offset }
 }
 
-/// Whether `trigger` is the placeholder for a fault that fires at a percentage of the upgrade.
+/// Whether `trigger` is the dummy value that marks a fault as injected once the upgrade reaches some percentage.
 pub(crate) fn is_upgrade_percentage_trigger(trigger: Trigger) -> bool {
     matches!(trigger, Trigger::Phase { offset, .. } if trigger == placeholder_for_percent_trigger(offset))
 }

@@ -54,8 +54,9 @@ pub(in crate::scenario) fn read_intermediate_versions(
 }
 
 impl IntermediateVersions {
-    /// A runbook names its own versions, so on a self-hosted control plane it needs no `strategy.hops` to cross several
-    /// minor versions. On a managed one, `hops` is an error: the provider upgrades it only once, before the runbook.
+    /// Adjusts the upgrade path for a runbook (a script of upgrade commands). On a self-hosted control plane, the
+    /// script may cross several minor versions without listing them in `strategy.hops`. On a managed one, `hops` is an
+    /// error, because the provider upgrades the control plane only once, before the script starts.
     pub(in crate::scenario) fn adapt_upgrade_path_to_runbook(&mut self, ctx: &ReadContext<'_>, is_managed: bool) {
         match (self.place, is_managed) {
             (None, false) => self.path = UpgradePath::EachMinor,

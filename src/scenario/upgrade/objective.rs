@@ -23,8 +23,8 @@ pub struct Limits {
 const ZERO_DOWNTIME_DEFAULT_SOURCE: &str = "rollproof's choice: the default objective is zero downtime";
 /// The keyword that turns off one of the limits in `[objective]`, the upgrade's pass criteria.
 const UNLIMITED_THRESHOLD_KEYWORD: &str = "any";
-/// The scenario key that limits how long a workload may be in a state in which requests to it could fail. If the key is
-/// unset, a run with faults is compared with a run that has the same faults but no upgrade.
+/// The scenario key that limits how long a workload may be at risk of dropping requests. If it is not set for runs with
+/// injected faults, their limit is derived from a run with the same faults but no upgrade.
 pub const EXPOSED_KEY: &str = "max_exposed";
 
 pub(crate) static PASS_CRITERIA_TABLE: TableDefinition = TableDefinition::new(&define_table(
@@ -100,7 +100,7 @@ static OPTIONAL_MAX_API_DEGRADED_TIME: OptionalSetting = OptionalSetting::unset_
     ),
 );
 
-/// The setting that exists only in `[objective]` and not in `[objective.faults.N]`: `max_duration`.
+/// Defines `objective.max_duration`, the time limit for the whole upgrade. `[objective.faults.N]` has no such key.
 pub(crate) static UPGRADE_TIME_LIMIT_TABLE: TableDefinition = TableDefinition::new(&define_table(
     "duration",
     "The time limit for the whole upgrade.",
@@ -120,7 +120,8 @@ static OPTIONAL_MAX_UPGRADE_DURATION: OptionalSetting = OptionalSetting::unset_b
     ),
 );
 
-/// The default simulated time limit spans this many maintenance windows. Estimate: a week of daily windows.
+/// If the upgrade runs only in recurring maintenance windows, the default limit on simulated time is extended to cover
+/// this many of them. Estimate: a week of daily windows.
 const DEFAULT_MAINTENANCE_WINDOW_COUNT: u64 = 7;
 
 pub(crate) static SIMULATION_LIMITS_TABLE: TableDefinition = TableDefinition::new(&define_table(
@@ -216,14 +217,14 @@ fn read_max_duration(ctx: &mut ReadContext<'_>, fields: &TableValues, objective:
     Some(most)
 }
 
-/// The default pass criteria for runs with faults. They equal `plain`, the criteria without faults, except that the
-/// upgrade may lose requests and may stop safely. Unless `[objective.faults.N]` limits the time at risk of dropping
-/// requests, that time is compared with a run that has the same faults but no upgrade.
+/// The default pass criteria for runs with injected faults. They equal `plain`, the criteria without faults, except
+/// that requests may be lost and the upgrade may fail or stall. Unless `[objective.faults.N]` limits the time at risk
+/// of dropping requests, that time is compared with a run that has the same faults but no upgrade.
 pub fn default_with_faults(plain: &Objective) -> Objective {
     Objective { max_lost: None, completion: Completion::MayStopSafely, ..plain.clone() }
 }
 
-/// Builds the pass criteria of `[objective.faults.N]`. Omitted keys get the defaults for runs with faults.
+/// Builds the pass criteria for runs with N injected faults, from `[objective.faults.N]`. Omitted keys get defaults.
 fn pass_criteria_with_faults(
     ctx: &mut ReadContext<'_>,
     fault_count: u32,
@@ -243,8 +244,8 @@ fn pass_criteria_with_faults(
         completion: if given("completion") { explicit.completion } else { default.completion },
         laws: if invariants.is_some() { explicit.laws } else { default.laws },
     };
-    // Print `max_exposed` only if the scenario sets it. If its default were printed and parsed again, it would replace
-    // the limit that is otherwise derived from a run without the upgrade.
+    // Write `max_exposed` (the allowed time at risk of dropping requests) only if the scenario sets it. A written
+    // default would count as explicit when parsed again, and replace the limit derived from a run with no upgrade.
     let lines = objective_entries(&objective).into_iter().filter(|(key, _)| *key != EXPOSED_KEY || given(EXPOSED_KEY));
     let lines =
         lines.map(|(key, value)| format!("{key} = {value}{}", default_source_toml_comment(given(key)))).collect_vec();
@@ -274,7 +275,8 @@ pub fn objective_entries(objective: &Objective) -> [(&'static str, String); 6] {
 
 /// Builds the pass criteria from an `[objective]` table. `invariant_names` defaults to every invariant.
 fn pass_criteria_from_fields(fields: &TableValues, invariant_names: Option<Vec<&'static str>>) -> Objective {
-    // Losing even one request exceeds the default `max_exposed` of 0 s, so drop that limit if only `max_lost` is set.
+    // If the user sets only `max_lost` (allowed lost requests), drop the limit on the time at risk of losing requests
+    // (`max_exposed`). Its default of 0 s would otherwise fail any run that loses a request.
     let sets_only_max_lost =
         fields.location_if_set("max_lost").is_some() && fields.location_if_set(EXPOSED_KEY).is_none();
     Objective {

@@ -20,7 +20,8 @@ pub(crate) struct ParsedPoolStrategy {
 }
 
 impl ParsedPoolStrategy {
-    /// The pool's upgrade settings. If it uses the cluster's upgrade tool, unset values come from `[strategy]`.
+    /// The node pool's upgrade settings. If the pool is upgraded by the same tool as the rest of the cluster, it
+    /// inherits the values that it does not set from `[strategy]`.
     pub(crate) fn effective_settings(&self, cluster_strategy: &SelectedStrategy) -> SettingValues {
         if self.tool.name() == cluster_strategy.name() {
             self.values.with_unset_values_from(&cluster_strategy.values)
@@ -73,7 +74,8 @@ pub(crate) fn read_pool_strategy(
     Some(ParsedPoolStrategy { tool, values })
 }
 
-/// Returns the tool that upgrades a node pool. Reports an error if it cannot be simulated together with `[strategy]`.
+/// Returns the upgrade tool for a node pool that has its own `strategy` table. Reports an error if that tool cannot be
+/// combined with the cluster-wide `[strategy]`.
 fn select_pool_upgrade_tool(
     ctx: &ReadContext<'_>,
     table: &Item<'_>,
@@ -137,8 +139,8 @@ impl PoolStrategies {
         (!pools.is_empty()).then_some(PoolStrategies { cluster_tool: cluster, pools })
     }
 
-    /// Builds the simulation of the upgrade tool, with each node pool's own settings. Returns `None` if `strategy` has
-    /// been replaced since those settings were read.
+    /// Builds the simulated upgrade tool, configured with each node pool's own settings. Returns `None` if `strategy`
+    /// is no longer the upgrade strategy for which those settings were read.
     pub(crate) fn build_per_pool_upgrade_actor(&self, strategy: &SelectedStrategy) -> Option<Box<dyn Actor>> {
         std::ptr::eq(self.cluster_tool.strategy, strategy.entry)
             .then(|| self.cluster_tool.build_actor(&strategy.values, &self.pools))
@@ -184,8 +186,8 @@ fn drop_pool_keys_new_strategy_lacks(
                 )
             }
             None if name == "name" => return false,
-            // Keep the keys that `new_strategy` has. Also keep those that no strategy has, to be reported as unknown
-            // later.
+            // Keep the keys that `new_strategy` supports per node pool. Also keep keys that no upgrade tool supports,
+            // such as typos, so that they are later reported as unknown.
             _ if keys.contains(&name)
                 || !PER_POOL_UPGRADE_TOOLS.iter().any(|tool| tool.per_pool_setting_keys.contains(&name)) =>
             {

@@ -157,8 +157,9 @@ pub(crate) fn replace_scenario_strategy(
     change.apply(root, &[], problems);
 }
 
-/// Removes from `[strategy]`, with a warning, the values that `new_strategy` would reject. Only values from the same
-/// file or argument as `strategy.name` are removed: others, as from `--set`, are meant for `new_strategy`.
+/// When switching strategies, removes from `[strategy]` the values that `new_strategy` would reject, with a warning.
+/// Values from a different input than `strategy.name`, such as a `--set` argument, are kept: the user meant them for
+/// the new strategy.
 fn drop_values_invalid_for_new_strategy(
     table: &mut Table,
     new_strategy: &'static CatalogEntry,

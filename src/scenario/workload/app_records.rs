@@ -227,7 +227,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
         "rollproof's choice: pods have no warm-up period unless the scenario sets one",
     ),
 ];
-/// Source of the modelled behaviour: kubernetes: nodeSelector.
+/// The node pools that a workload's pods may be scheduled in. Source: kubernetes: nodeSelector.
 static OPTIONAL_ELIGIBLE_NODE_POOLS: OptionalSetting = OptionalSetting::unset_by_default(
     "any",
     &setting(
@@ -419,7 +419,7 @@ static HPA_SETTINGS: [Setting; 4] = [
         estimate!("a request uses as much CPU time as a small web server takes to answer it"),
     ),
 ];
-/// Source of the modelled behaviour: kubernetes pkg/apis/autoscaling/v2/defaults.go.
+/// The HPA's target in requests per second per pod. Source: kubernetes pkg/apis/autoscaling/v2/defaults.go.
 static OPTIONAL_HPA_TARGET_RATE: OptionalSetting = OptionalSetting::unset_by_default(
     "cpu",
     &setting(

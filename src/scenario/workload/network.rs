@@ -1,5 +1,5 @@
-//! The networking keys of workloads and client groups: `lameduck`, `l2_announcement`, `l2_speaker`, `dns_queries` and
-//! `address_cache`.
+//! Reads a workload's networking keys for serving after SIGTERM (`lameduck`) and MetalLB-style announcements
+//! (`l2_announcement`, `l2_speaker`), and its clients' DNS keys (`dns_queries`, `address_cache`).
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
-//! Setting definitions for lameduck periods, DNS queries, client address caches and layer 2 announcements (MetalLB).
+//! Setting definitions for serving after SIGTERM (like CoreDNS's `lameduck`), DNS queries, clients' address caches and
+//! layer 2 announcements (MetalLB).
 
 use crate::config::constructors::{
     bool_setting, define_table, dist_setting, duration_setting, estimate, interval_setting, setting,

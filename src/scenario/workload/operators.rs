@@ -1,5 +1,5 @@
-//! `[app.NAME.replication]`, `[app.NAME.operator]` and a webhook's `evictions`: replicated applications and their
-//! operators.
+//! Reads the tables that describe replicated applications, such as databases, and their Kubernetes operators:
+//! `[app.NAME.replication]`, `[app.NAME.operator]` and `[webhook.evictions]`.
 
 use serde_json::{Value as Json, json};
 
@@ -86,7 +86,7 @@ fn resolve_workload_names(problems: &Diagnostics, list: &Item<'_>, apps: &[Parse
     ids
 }
 
-/// Reads the `evictions` table of the webhook `spec`, which has the id `webhook`.
+/// Reads `[webhook.evictions]`, which says how the admission webhook `spec` (with id `webhook`) handles pod evictions.
 pub(crate) fn read_webhook_evictions_table(
     ctx: &mut ReadContext<'_>,
     item: &Item<'_>,
@@ -160,8 +160,8 @@ pub(crate) fn resolve_app_operators_into_layout(
     layout.operators = operators;
 }
 
-/// Switches clients that retry on another member of a replicated application to one connection per request. A closed
-/// connection costs them no request, so their connection pools need not be simulated.
+/// Simplifies the clients of a replicated application that retry failed requests: simulates them as opening a new
+/// connection per request. They lose no request when a connection closes, so their connection pools do not matter.
 fn use_new_connections_for_retrying_clients(operators: &OperatorLayout, spec: &mut Spec) {
     for group in
         spec.groups.iter_mut().filter(|group| group.via.is_none() && group.place != spec::ClientPlacement::Outside)

@@ -66,7 +66,8 @@ pub(crate) struct ParsedOperatorSettings<'a> {
 
 pub(super) struct ParsedReplication<'a> {
     pub(super) values: SettingValues,
-    /// The unresolved workload lists of the `replication` table, in the order of `REPLICATION_LIST_KEYS_AND_HELP`.
+    /// The lists of workload names in `replication.with`, `voters` and `used_by`, in that order, not yet resolved to
+    /// ids.
     pub(super) workload_lists: [Item<'a>; 3],
     pub(super) place: InputLocation,
 }

@@ -365,7 +365,8 @@ static AZURE_LB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancerDe
     readiness_gate: READINESS_GATE_OFF_VALUE_AND_SOURCE,
 });
 
-/// The preset for a load balancer of unknown type. It causes no request failures, and hides none that pods cause.
+/// The defaults for a load balancer of unknown type. It sends requests straight to ready endpoints, so it neither
+/// causes request failures nor masks those that pods cause.
 pub(super) static GENERIC_LB_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
     "generic",
     "A stand-in for a load balancer of an unknown kind. It sends requests straight to the Service's ready \

@@ -22,8 +22,9 @@ pub(crate) fn read_request_loss_risk_time_limit(
     Some(RequestLossRiskTimeLimit { max_duration: item.span()?, place: item.place() })
 }
 
-/// Collects each workload's `max_exposed`. A value below `objective_limit` is an error, because it would have no
-/// effect: a workload that exceeds its own limit is then checked against `[objective]`.
+/// Collects each workload's own `max_exposed`: how long it may be at risk of dropping requests. A value below the
+/// scenario-wide `objective_limit` is an error, because it would have no effect: a workload that exceeds its own limit
+/// still passes if it stays within the scenario-wide one.
 pub(crate) fn workload_max_exposed_limits(
     apps: &[ParsedApp<'_>],
     objective_limit: Option<Span>,

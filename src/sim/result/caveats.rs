@@ -71,8 +71,8 @@ pub struct Assumption {
 }
 
 impl Assumption {
-    /// The assumed value, the consequence of a worse value and the option that sets it, in one paragraph. `None` if the
-    /// value does not affect the verdict.
+    /// Returns a warning about a setting that was guessed at import: the guess, what happens with a worse value, and
+    /// the option that sets the real value. `None` if a worse value is harmless or was not tested.
     pub fn warning(&self) -> Option<String> {
         let consequence = self.consequence.as_ref()?;
         let fact = self.fact.as_ref().map(|fact| format!(", or in {FACTS_FILE}: {}", fact.replace('\n', " ")));
@@ -87,7 +87,8 @@ impl Caveats {
         self.gaps.iter().filter(|gap| !gap.accepted)
     }
 
-    /// Why unsimulated input or assumed values keep the upgrade from passing, in a few words. `None` if they do not.
+    /// Says in a few words why an upgrade without violations still cannot pass: some input could not be simulated or,
+    /// with `--strict`, a guessed setting could hide a failure. `None` if neither applies.
     pub fn objection(&self) -> Option<String> {
         match (self.open_gaps().count(), self.assumption_warnings_in_strict_mode().count()) {
             (0, 0) => None,
@@ -100,7 +101,8 @@ impl Caveats {
         }
     }
 
-    /// The final verdict: the `simulated` verdict, adjusted for unsimulated input and assumed values.
+    /// Returns the final verdict. A `simulated` pass becomes `Undecided` if input that could not be simulated, or a
+    /// guessed setting under `--strict`, could hide a failure.
     pub(crate) fn caveat_adjusted_verdict(&self, simulated: Verdict) -> Verdict {
         if simulated == Verdict::Holds && self.objection().is_some() { Verdict::Undecided } else { simulated }
     }

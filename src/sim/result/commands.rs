@@ -63,7 +63,7 @@ pub(crate) struct RunbookFailureCause {
     pub(crate) command_index: usize,
     /// Suggested change to the runbook, if one follows from the error.
     pub(crate) fix: Option<String>,
-    /// The settings of the runbook's failed drain, if a drain failed.
+    /// The options of the runbook's `kubectl drain` command that failed. `None` if the failed command was not a drain.
     pub(crate) drain: Option<DrainSettings>,
 }
 

@@ -71,7 +71,7 @@ impl Finding {
         }
     }
 
-    /// Whether `fix` ends by recommending to accept the finding.
+    /// Whether the suggested fix ends by telling the user to plan for the outage and accept it.
     pub fn suggests_accepting(&self) -> bool {
         self.fix.ends_with(ACCEPT_OUTAGE_ADVICE)
     }

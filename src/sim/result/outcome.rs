@@ -179,7 +179,8 @@ pub struct Reason {
 }
 
 impl Reason {
-    /// Whether this reason is unsimulated input or an assumed value, rather than something that the simulation found.
+    /// Whether this reason is about input that could not be simulated or a setting that was guessed at import, rather
+    /// than something that happened in the simulation.
     pub fn is_caveat(&self) -> bool {
         matches!(self.law.as_str(), GAP | ASSUMPTION)
     }

@@ -31,7 +31,7 @@ pub(crate) struct ObservedWorkloadProblems {
     pub(crate) ready_pods_if_unavailable: Option<u32>,
     /// Why one of the workload's pods cannot be created or scheduled at the end of the run.
     pub(crate) pending_reason: Option<String>,
-    /// The workload's state when the upgrade stopped early. Empty if the upgrade completed.
+    /// The workload's state, such as being held by a PDB, when an incomplete upgrade ended. All unset if it completed.
     pub(crate) at_stop: WorkloadStateAtRunEnd,
     pub(crate) delayed_queries: DelayedDnsQueryTime,
 }
@@ -40,7 +40,8 @@ pub(crate) struct ObservedWorkloadProblems {
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct DelayedDnsQueryTime {
     pub(crate) total: Span,
-    /// The part of `total` during which no request was at risk for any other reason.
+    /// The part of `total` (the time with delayed DNS queries) during which nothing else put requests at risk of
+    /// failing.
     pub(crate) beyond_other_risks: Span,
 }
 

@@ -4,7 +4,7 @@ pub use super::entry::{BackgroundActorEntry, BackgroundActorEntry as BesideEntry
 use super::{cluster_autoscaler, descheduler, machine_health_check, node_repair, out_of_service, spot};
 use crate::config::nearest;
 
-/// All background controllers, such as autoscalers, in the order in which the manual lists them.
+/// All background controllers, such as autoscalers, in the order in which the documentation lists them.
 pub static CATALOG: &[&BackgroundActorEntry] = &[
     &cluster_autoscaler::CLUSTER_AUTOSCALER_ACTOR,
     &descheduler::DESCHEDULER_ACTOR,

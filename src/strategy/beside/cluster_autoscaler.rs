@@ -48,7 +48,7 @@ struct RequestedNode {
     pool: PoolId,
     slot: u32,
     requested_at: Time,
-    /// The new instance's node ID is at least this number, which is how many instances existed at the request.
+    /// The lowest node ID that the requested instance can have. IDs are sequential, so lower ones are older instances.
     min_instance_index: usize,
 }
 

@@ -375,7 +375,8 @@ impl NodeRepairController {
                 }
                 repair.drain = None;
             } else if self.actions[..repair.next_action_index].last() != Some(&RepairAction::Drain) {
-                // A node that has recovered needs no further repair. A drained node is replaced even if it recovers.
+                // Stop repairing a node that has recovered. This check is skipped after a drain: a drained node is
+                // always replaced.
                 if self.repair_due_at(node, turn.seen).is_none() {
                     return false;
                 }

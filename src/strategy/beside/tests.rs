@@ -136,8 +136,8 @@ fn descheduler_evicts_nothing_when_no_other_node_is_schedulable() {
     assert_eq!(harness.log, []);
 }
 
-/// GKE repairs a node after about 10 minutes, and AKS reboots it first. Source: GKE, Auto-repair nodes; AKS: reboot,
-/// reimage, redeploy.
+/// GKE repairs a node that has been unhealthy for about 10 minutes. The first repair that AKS tries is a reboot.
+/// Source: GKE, Auto-repair nodes; AKS: reboot, reimage, redeploy.
 #[test]
 fn each_auto_repair_applies_its_repair_action_after_its_delay() {
     let sick = |name: &str, until: u64| {

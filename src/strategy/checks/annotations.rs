@@ -17,9 +17,11 @@ const AUTOPILOT_EXTENDED_POD_RUN_TIME: Span = Span::mins(7 * 24 * 60);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum HonoredDisruptionAnnotations {
     Nothing,
-    /// Karpenter drift without terminationGracePeriod skips a node if it or one of its pods is `do-not-disrupt`.
+    /// Karpenter drift without terminationGracePeriod: skips a node if it or one of its pods has the
+    /// `karpenter.sh/do-not-disrupt` annotation.
     KarpenterDrift,
-    /// Karpenter drift with terminationGracePeriod skips only annotated nodes. An annotated pod delays the drain.
+    /// Karpenter drift with terminationGracePeriod: skips a node annotated `karpenter.sh/do-not-disrupt`. A pod with
+    /// that annotation only delays its node's drain.
     KarpenterDriftWithGrace,
     /// Karpenter expiration skips no node. A pod annotated `do-not-disrupt` delays the drain.
     KarpenterExpiration,

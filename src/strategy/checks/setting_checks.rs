@@ -1,6 +1,6 @@
 //! Finds combinations of settings that the real upgrade tool rejects or ignores.
 //!
-//! The range of a single duration or count is part of its `Setting`.
+//! Whether a single value is in range is not checked here: each `Setting` declares its own limits.
 
 use crate::base::{Collect, IntOrPercent, Span};
 use crate::config::{Diagnostic, InputLocation, SettingValues, Severity, code};
@@ -39,7 +39,7 @@ impl ToolSettingProblem {
 pub(crate) fn check_upgrade_settings(values: &SettingValues, largest_pool_size: u32) -> Vec<ToolSettingProblem> {
     let found = match values.entry().name {
         "eks-managed" | "eks-managed-minimal" => vec![check_eks_max_unavailable(values, largest_pool_size)],
-        // GKE needs a surge or an unavailable node. Source: terraform-provider-google documentation,
+        // GKE rejects maxSurge 0 with maxUnavailable 0. Source: terraform-provider-google documentation,
         // google_container_node_pool, upgrade_settings.
         "gke-surge" => {
             vec![
@@ -67,7 +67,7 @@ pub(crate) fn check_upgrade_settings(values: &SettingValues, largest_pool_size: 
         "cluster-api" => {
             vec![check_surge_or_unavailable_nonzero(values, "Cluster API").map(downgrade_zero_limits_error_to_warning)]
         }
-        // Only warn if `max_surge` and `max_unavailable` are both 0. A saved scenario spells out the default
+        // `max_surge` and `max_unavailable` both being 0 is a warning, not an error: a saved scenario lists the default
         // `max_unavailable` of 0, which kOps raises to 1 if there is no surge. Source: kops
         // pkg/apis/kops/validation/validation.go and pkg/instancegroups/settings.go.
         "kops" | "kops-1.30" => {

@@ -91,11 +91,11 @@ impl KopsValidationFailure {
     }
 }
 
-/// Cached result of kOps validation of the cloud instances, which stays valid until one of them changes.
+/// Caches the result of kOps cluster validation, so that the instances are not all checked again at every poll.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct KopsValidationCache {
     cached_result: Option<(u64, Option<KopsValidationFailure>)>,
-    /// The change counter of the cloud instances (`ReportedState::fleet`) when the result was cached.
+    /// A counter of changes to cloud instances (`ReportedState::fleet`), as it was when the result was cached.
     instance_change_count: Option<u64>,
 }
 

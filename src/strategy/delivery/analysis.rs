@@ -135,7 +135,7 @@ pub fn series_check(values: &SettingValues) -> Result<(), String> {
     Ok(())
 }
 
-/// Minimum interval between a rollout's metric queries. Chosen because a query covers whole seconds.
+/// Minimum interval between a rollout's metric queries, because a query's time range is in whole seconds.
 const MIN_ROLLOUT_ANALYSIS_INTERVAL: Span = Span::secs(1);
 /// Delay before a measurement that returned no data is retried. Source: argo-rollouts `analysis.go`,
 /// `DefaultErrorRetryInterval`.
@@ -165,7 +165,7 @@ pub enum AnalysisStatus {
 #[derive(Clone, Copy)]
 pub(super) struct AnalyzedReplicaSet {
     pub(super) app: AppId,
-    /// Identifies the rollout when random numbers are drawn for its measurements.
+    /// The rollout's name, which seeds the random request and error counts of its metric measurements.
     pub(super) name: Name,
     pub(super) set: SetId,
 }
@@ -194,7 +194,8 @@ impl RunningAnalysis {
         self.advance(series, endless, AnalyzedReplicaSet { app, name, set }, ordinal, turn)
     }
 
-    /// Implements [`RunningAnalysis::look`], whose tuple parameter is part of the released API.
+    /// Takes a metric measurement if one is due, and returns the status of the rollout analysis.
+    /// [`RunningAnalysis::look`] is the public wrapper.
     pub(super) fn advance(
         &mut self,
         series: &AnalysisConfig,

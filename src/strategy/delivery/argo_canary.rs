@@ -55,7 +55,7 @@ struct CanarySettings {
 enum CanaryState {
     Idle,
     Creating,
-    /// Running the step with this index, since the given time.
+    /// Running a canary step, such as a pause. Holds the step's index and the time at which it started.
     RunningStep(usize, Time),
     /// All steps are done, and the canary is being scaled to take all traffic.
     Promoting,

@@ -50,7 +50,8 @@ pub(super) struct ScalingLimits {
 }
 
 impl ScalingLimits {
-    /// Implements [`next_scaling_step`], whose tuple parameters are part of the released API.
+    /// Returns which ReplicaSet to scale next (true for the canary) and its new replica count, or `None` if neither can
+    /// be scaled now. [`next_scaling_step`] is the public wrapper.
     pub(super) fn next_step(
         self,
         canary: ReplicaSetCounts,
@@ -67,7 +68,8 @@ impl ScalingLimits {
         // Pods that are already being scaled down do not count as available (Argo's `GetReplicasForScaleDown`).
         let available_pods = canary.available.min(canary.spec) + stable.available.min(stable.spec);
         let spare = available_pods.saturating_sub(self.replicas.saturating_sub(self.unavailable));
-        // Scale a ReplicaSet down only to its target. Below the target, its unavailable pods are still starting.
+        // Never scale a ReplicaSet below its target: the unavailable pods that it needs are still starting, so keep
+        // them.
         let scale_down = |replica_set: ReplicaSetCounts, target: u32| {
             let unhealthy = replica_set.spec.saturating_sub(replica_set.available);
             let removed = (unhealthy + spare).min(replica_set.spec.saturating_sub(target));
@@ -103,7 +105,7 @@ pub fn split(replicas: u32, weight: u32, surges: bool) -> (u32, u32) {
     let totals = [(replicas, true), (replicas + 1, surges)].into_iter().filter(|(_, allowed)| *allowed);
     let options = totals.flat_map(|(total, _)| [(rounded_up, total), (rounded_down, total)]);
     let keeps_both = |(canary, total): &(u32, u32)| may_be_none || (*canary > 0 && canary < total);
-    // How far the canary's share of pods in a (canary, total) pair is from `weight`, in percentage points.
+    // For a (canary pods, total pods) pair: how many percentage points the canary's share differs from `weight`.
     let weight_error =
         |(canary, total): &(u32, u32)| f64::from((canary * 100).abs_diff(weight * total)) / f64::from(*total);
     let nearest = options
@@ -134,8 +136,8 @@ mod tests {
         ReplicaSetCounts { spec, available }
     }
 
-    /// Scales a canary rollout until it reaches `target_counts`, with pods available at once. Returns the final canary
-    /// and stable counts, the fewest available pods and the most pods in total.
+    /// Simulates scaling a canary rollout to `target_counts`, with new pods available at once. Returns `((final canary
+    /// replicas, final stable replicas), lowest available pod count, highest total pod count)`.
     fn scale_canary_to_completion(
         target_counts: (u32, u32),
         replicas: u32,

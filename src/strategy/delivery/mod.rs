@@ -66,7 +66,7 @@ impl Rollout {
     }
 }
 
-/// All progressive delivery tools, in the order in which the manual lists them.
+/// All progressive delivery tools, in the order in which the documentation lists them.
 pub static CATALOG: &[&DeliveryEntry] =
     &[&argo_canary::ARGO_CANARY, &argo_blue_green::ARGO_BLUE_GREEN, &flagger::FLAGGER, &service_switch::SERVICE_SWITCH];
 

@@ -166,7 +166,8 @@ struct CachedWakeupConditions {
     recheck_at: Time,
     /// The lowest and highest ID of the drain's eviction requests that have no response yet.
     pending_command_ids: Option<(u32, u32)>,
-    /// Retry schedules of blocked evictions. A retry is only needed if an API object changed after `seen_revision`.
+    /// When evictions that a PodDisruptionBudget blocked are retried. A retry can succeed only if an API object has
+    /// changed since the store revision `seen_revision`.
     retry_schedules: Vec<Poll>,
     seen_revision: Revision,
     /// Number of pods on the node, and the most recently bound one. New pods are appended, so the pair detects any
@@ -231,10 +232,9 @@ impl Drain {
         if !answered || self.try_blocked_eviction_fast_path(turn) { None } else { self.advance_drain(turn) }
     }
 
-    /// Handles one eviction that a PodDisruptionBudget (PDB) rejected, without rebuilding the cached wake-up
-    /// conditions. Returns false if they must be rebuilt. A PDB rejects a node's pods one after another, so that is
-    /// needed only for the first rejection, which sets the retry time, and for the last, which updates the list of
-    /// blocked pods.
+    /// Fast path for a response that says a PodDisruptionBudget blocked an eviction: updates only that pod's task.
+    /// Returns false if the drain must recheck all its pods instead. That is the case for the first blocked eviction,
+    /// which sets the retry time, and for the last, which updates the list of blocked pods.
     fn try_blocked_eviction_fast_path(&mut self, turn: &mut ActorTurn<'_, '_>) -> bool {
         let (DrainState::RemovingPods { deadline, tasks, .. }, Some(cache)) = (&mut self.stage, &self.cached_wakeups)
         else {
@@ -304,8 +304,8 @@ impl Drain {
         }
     }
 
-    /// Whether the drain can skip checking its pods, because no timer, retry or pod change is due. Does not consider
-    /// new API responses.
+    /// Whether the drain can skip checking its pods: the API server is up, no timer or eviction retry is due, and the
+    /// node's pods are unchanged. The caller must check for new API responses.
     #[inline]
     fn is_wakeup_cache_valid(&self, cache: &CachedWakeupConditions, turn: &ActorTurn<'_, '_>) -> bool {
         let now = turn.now();

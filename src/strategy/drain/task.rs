@@ -14,8 +14,8 @@ use crate::world::store::{ApiError, NodeReady, Revision};
 #[derive(Clone, Debug)]
 pub(super) struct EvictionTask {
     pub(super) pod: PodId,
-    /// Time of the pod's first eviction attempt. Retries are due at multiples of the retry interval from then; a drain
-    /// script sends each one later, by the startup delay of its shell command.
+    /// Time of the pod's first eviction attempt. Retries are due at multiples of the retry interval from then. If a
+    /// script sends the evictions, each is further delayed by the startup time of its shell command.
     pub(super) first_attempt_at: Time,
     /// Number of rejected retries, including those that the simulator skipped because nothing had changed.
     pub(super) retries: u64,
@@ -217,7 +217,8 @@ impl EvictionTask {
         }
     }
 
-    /// Returns the task's final state if polling the terminating pod now would end the task.
+    /// Returns how the pod's eviction would end if the pod were checked now: success if it is gone, an error if the API
+    /// server is down. `None` if the drain must keep waiting.
     fn final_state_if_polled_now(&self, cluster_view: &ReportedState<'_>) -> Option<EvictionState> {
         match cluster_view.api {
             Err(error) => Some(EvictionState::Finished(Some(DrainError::Poll(self.pod, error)))),
@@ -225,9 +226,9 @@ impl EvictionTask {
         }
     }
 
-    /// Registers when this pod's eviction task runs next, which is normally the first poll after a cluster change. Sets
-    /// timers for two more polls: the next one if the cluster has already changed, and the first one after the drain's
-    /// deadline.
+    /// Schedules when this pod's eviction is next retried or checked: normally at the first poll after a cluster
+    /// change. If the cluster has already changed, that is the next poll. Also sets a timer for the first poll after
+    /// `deadline`, to detect the drain's timeout.
     #[inline]
     pub(super) fn register_wakeups(
         &self,

@@ -1,4 +1,5 @@
-//! Node groups, and tracking of an instance through its replacement or restart.
+//! Types that identify the node groups to upgrade, and that track an instance until it is Ready after a launch or
+//! restart.
 
 use crate::base::{Collect, Id, Time};
 use crate::world::ids::{MasterId, NodeId, PoolId};
@@ -23,7 +24,7 @@ pub enum UpgradeGroup {
 }
 
 impl UpgradeGroup {
-    /// Whether an instance belongs to this group, even if it is detached.
+    /// Whether an instance belongs to this node group. One detached from its Auto Scaling group for surge still does.
     pub fn has(self, machine: &Instance, seen: &ReportedState<'_>) -> bool {
         match self {
             UpgradeGroup::Masters => machine.master.is_some(),
@@ -76,8 +77,8 @@ impl UpgradeGroup {
     }
 }
 
-/// A numbered slot in a node group, filled by one instance at a time. A replacement takes over the slot of the instance
-/// that it replaces.
+/// A zero-based position in a node group, held by one instance at a time. A replacement instance takes over the
+/// position of the instance that it replaces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NodeSlot {
     pool: Option<PoolId>,
@@ -86,19 +87,20 @@ pub struct NodeSlot {
 }
 
 impl NodeSlot {
-    /// Returns the node group slot that the instance `machine` fills.
+    /// Returns the instance's position in its node group, which a replacement instance would take over.
     pub fn of(machine: &Instance) -> NodeSlot {
         NodeSlot { pool: machine.pool, control_plane_id: machine.master, slot: machine.slot }
     }
-    /// Whether this is slot number `slot` of the node pool `pool` (`None` for the control plane).
+    /// Whether this is the zero-based position `slot` in the node pool `pool` (`None` for the control plane).
     pub fn is(self, pool: Option<PoolId>, slot: u32) -> bool {
         self.pool == pool && self.slot == slot
     }
-    /// Returns the slot of an additional control-plane node. Any control-plane instance with this slot number fills it.
+    /// Returns position `slot` among the control-plane nodes, for an additional node that is yet to be launched.
     pub fn of_new_master(slot: u32) -> NodeSlot {
         NodeSlot { pool: None, control_plane_id: None, slot }
     }
-    /// Returns the slot's number within its node group.
+    /// Returns the zero-based position in the node group: 0 for the group's first instance, 1 for its second, and so
+    /// on.
     pub fn slot(self) -> u32 {
         self.slot
     }
@@ -106,7 +108,7 @@ impl NodeSlot {
         let same = instance.pool == self.pool && instance.slot == self.slot;
         same && (self.control_plane_id.is_none() || instance.master == self.control_plane_id)
     }
-    /// Returns slot number `slot` of the worker node pool `pool`.
+    /// Returns the zero-based position `slot` among the instances of the worker node pool `pool`.
     pub fn in_pool(pool: PoolId, slot: u32) -> NodeSlot {
         NodeSlot { pool: Some(pool), control_plane_id: None, slot }
     }
@@ -119,8 +121,8 @@ pub enum InstanceRef {
     Here(NodeId),
     /// An instance that was rebooted, or whose kubelet was restarted, at the given time.
     Restarted(NodeId, Time),
-    /// An instance that is yet to be launched into this node group slot. Its node ID will be at least the second field,
-    /// which tells it apart from earlier instances in the slot.
+    /// An instance that is yet to be launched: the position that it will take in its node group, and the lowest node ID
+    /// that it can have. Instances that held the position earlier have lower IDs.
     Coming(NodeSlot, usize),
 }
 
@@ -167,7 +169,7 @@ impl InstanceRef {
         }
     }
 
-    /// Returns the node group slot that a future instance will fill, or `None` if the instance already exists.
+    /// Returns the position in its node group that a future instance will take, or `None` if the instance exists.
     pub fn place(self) -> Option<NodeSlot> {
         if let InstanceRef::Coming(place, _) = self { Some(place) } else { None }
     }

@@ -286,8 +286,8 @@ pub(super) fn count_unready_nodes(
         .count()
 }
 
-/// Returns the lowest position in the node group that is in the same zone as position `reference_slot`, and is neither
-/// occupied by a running instance nor in `claimed_slots`.
+/// Picks the zero-based position in the node group for a new instance. Positions map to zones round-robin. Returns the
+/// lowest one in the zone of `reference_slot` that no running instance holds and that is not in `claimed_slots`.
 pub(super) fn free_slot_in_same_zone(
     group: UpgradeGroup,
     reference_slot: u32,

@@ -9,7 +9,7 @@ use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
 use crate::world::store::ApiError;
 
-/// Drain options that only built-in strategies use, and that the public `Plan` therefore lacks.
+/// Drain options that only built-in strategies use. They are kept out of `Plan`, which is public API.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ExtraDrainOptions {
     pub(super) honored_annotations: HonoredDisruptionAnnotations,

@@ -44,7 +44,7 @@ pub(super) struct GroupUpgrade {
     running: Vec<NodeUpgrade>,
     /// When the upgrade of this group's first node started.
     start_time: Option<Time>,
-    /// When the upgrade plan's first stage began.
+    /// When the cluster upgrade began. Some tools count a node's upgrade timeout from then, not from the node's start.
     waiting_since: Time,
     surge_nodes: Vec<InstanceRef>,
     /// Whether the cloud provider lacked capacity for the full surge, so that nodes are upgraded one at a time with a
@@ -78,7 +78,7 @@ enum GroupState {
         rolls_back: bool,
     },
     PostUpgradeCheck(usize, RunningHealthCheck),
-    /// Removing the surge nodes, as the step at this index of `Stage::finish`. `running` holds the current removal.
+    /// Removing the surge nodes one at a time after the group's upgrade. Holds this step's index in `Stage::finish`.
     RemovingSurgeNodes(usize),
     /// Aborting: node upgrades in progress finish, but no new ones start.
     Abort(GroupUpgradeAbortReason),
@@ -112,8 +112,9 @@ impl GroupState {
 }
 
 impl GroupUpgrade {
-    /// Creates a group's upgrade, or returns `None` if there is nothing to do. `plan_start` is when the plan first
-    /// started. `leftover_surge_nodes` holds the surge nodes of an interrupted run; the group takes its own out of it.
+    /// Creates a node group's upgrade, or returns `None` if there is nothing to do. `plan_start` is when the cluster
+    /// upgrade first started. `leftover_surge_nodes` lists the surge nodes launched before the upgrade tool was
+    /// interrupted; those of this group are removed from the list and reused.
     pub(super) fn new(
         group: UpgradeGroup,
         stage: &Stage,
@@ -156,7 +157,8 @@ impl GroupUpgrade {
         })
     }
 
-    /// Sets when the whole upgrade began, for a node time limit that includes the wait for earlier stages.
+    /// Sets when the cluster upgrade began. Some tools count a node's upgrade timeout from then, not from the node's
+    /// start.
     pub(super) fn with_cluster_upgrade_start_time(self, since: Time) -> GroupUpgrade {
         GroupUpgrade { waiting_since: since, ..self }
     }
@@ -208,8 +210,8 @@ impl GroupUpgrade {
             context.is_quorum_guard_held |= !had_guard && upgrade.passed_etcd_quorum_check();
             released_quorum_guard |= upgrade.passed_etcd_quorum_check() && was_running && upgrade.result().is_some();
         }
-        // A node that the loop above has already visited may have been waiting for the etcd quorum guard, or for the
-        // slowest node to finish its step. If either wait has ended, advance all nodes again.
+        // A node may be waiting for another control-plane node to finish (to keep etcd quorum), or for the slowest node
+        // to finish its step. If the loop above has ended either wait, advance all nodes again.
         if released_quorum_guard || slowest_step(running) != context.lockstep_step_index {
             self.advance_node_upgrades(stage, turn);
         }

@@ -44,7 +44,7 @@ pub(super) struct GroupUpgradeContext<'a> {
     /// When the group's first node upgrade started. Set only if one timeout covers all drains of the group.
     pub(super) shared_timeout_since: Option<Time>,
     pub(super) on_error: &'a OnError,
-    /// The node group's slots (instance numbers) for which new instances have already been requested.
+    /// The zero-based positions in the node group for which new instances have already been requested.
     pub(super) claimed_slots: &'a mut Vec<u32>,
     pub(super) surge_nodes: &'a [InstanceRef],
     /// How many of the node upgrades in progress have launched a replacement node ahead of removing the old one.
@@ -66,8 +66,8 @@ pub(super) struct NodeUpgrade {
     instance: InstanceRef,
     replacement: Option<InstanceRef>,
     holds_quorum_guard: bool,
-    /// Whether the instance is known to be deleted, either by this upgrade or by an external deletion that was already
-    /// reported.
+    /// Whether the instance's deletion is already handled: this upgrade deleted it, or has reported that something else
+    /// did.
     is_instance_deleted: bool,
     start_time: Time,
     current_step: usize,
@@ -102,7 +102,7 @@ impl NodeUpgrade {
     pub(super) fn new(node: NodeId, now: Time) -> NodeUpgrade {
         NodeUpgrade::resume_at_step(node, 0, now)
     }
-    /// Starts a node's upgrade at step `step_index`, to resume an interrupted run.
+    /// Resumes a node's upgrade at step `step_index`, after the upgrade tool was interrupted and restarted.
     pub(super) fn resume_at_step(node: NodeId, step_index: usize, started_at: Time) -> NodeUpgrade {
         NodeUpgrade {
             node,
@@ -386,8 +386,8 @@ impl NodeUpgrade {
         turn: &mut ActorTurn<'_, '_>,
     ) {
         if transition == Transition::Replace && self.replacement.is_none() && has_left_etcd(node, turn.seen) {
-            // An interrupted run already launched this node's replacement and removed its etcd member, so reuse that
-            // replacement.
+            // The upgrade tool launched this node's replacement and removed the node's etcd member before it was
+            // interrupted, so reuse that replacement.
             self.replacement = ctx.leftover_surge_nodes.pop().map(InstanceRef::Here);
         }
         let (now, seen) = (turn.now(), turn.seen);
@@ -517,7 +517,7 @@ impl NodeUpgrade {
         ctx.stage.limit.map(|limit| limit.span.saturating_sub(now.since(self.start_time)))
     }
 
-    /// Whether something else has deleted the instance and this has not been reported yet.
+    /// Whether the instance was deleted by something other than this upgrade, and the deletion is not handled yet.
     fn was_instance_deleted_externally(&self, turn: &ActorTurn<'_, '_>) -> bool {
         let own = match self.instance {
             InstanceRef::Here(node) | InstanceRef::Restarted(node, _) => Some(node),

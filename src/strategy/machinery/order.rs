@@ -8,8 +8,8 @@ use crate::world::ids::NodeId;
 use crate::world::messages::reported::ReportedState;
 use crate::world::purpose::Purpose;
 
-/// Returns the polling schedule of the agent on `node`, which has a random offset. `None` unless the stage uses
-/// `Concurrency::Lock`.
+/// Returns when the agent on `node`, such as kured, tries to take the reboot lock: periodically, from a random offset.
+/// `None` unless the stage uses `Concurrency::Lock`.
 pub(super) fn reboot_lock_poll_schedule(node: NodeId, stage: &Stage, turn: &ActorTurn<'_, '_>) -> Option<Poll> {
     let Concurrency::Lock { period, .. } = stage.pace else { return None };
     let name = Name::new("agent").with(Name::new(&turn.seen.instance(node).label));

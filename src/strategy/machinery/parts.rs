@@ -77,9 +77,9 @@ impl Stage {
 /// requests per second.
 pub const MIN_EVICT_RETRY: Span = Span::millis(200);
 
-/// Returns drain attempts of duration `length` for a controller whose backoff doubles from 5 ms to 1000 s with each
-/// failure. Estimate: pauses of one second at first, and the maximum after half an hour. Source: client-go
-/// `util/workqueue`, DefaultTypedControllerRateLimiter, which controller-runtime also uses.
+/// Returns the retry schedule of a controller's drain, with attempts of duration `length`. The real backoff doubles
+/// from 5 ms to 1000 s. Estimate: 1 s for the first half hour, then 1000 s. Source: client-go `util/workqueue`,
+/// DefaultTypedControllerRateLimiter, which controller-runtime also uses.
 pub const fn controllers_attempts(length: Span) -> DrainAttempts {
     DrainAttempts { length, pause: Span::secs(1), slow_after: Span::mins(30), slow_pause: Span::secs(1000) }
 }
@@ -129,8 +129,8 @@ pub fn single_binary_swap() -> StaticPodSwap {
     }
 }
 
-/// Returns the upgrade stage for a provider-managed control plane. Its nodes leave the load balancer and are replaced
-/// one at a time, with no drain and no visible etcd ordering. Each is unavailable until its new instance is up.
+/// Returns the upgrade stage for a provider-managed control plane. One at a time, each node leaves the load balancer,
+/// is terminated without a drain or etcd member removal, and is unavailable until its replacement is Ready.
 pub fn managed_control_plane() -> Stage {
     let steps = vec![
         Step::Deregister,
@@ -173,8 +173,8 @@ const MANAGED_LB_DEREGISTRATION_DELAY: Span = Span::secs(30);
 /// Polling interval of health checks on a managed control plane. Estimate.
 const MANAGED_CONTROL_PLANE_POLL_INTERVAL: Span = Span::secs(10);
 
-/// Returns a step that launches a node's replacement first, for at most `surge` nodes at a time. Further nodes proceed
-/// without one.
+/// Returns an upgrade step that launches a node's replacement and waits for the health check `ready`. A node skips the
+/// step if `surge` other nodes already have a replacement.
 pub fn surge_first(surge: IntOrPercent, ready: Gate) -> Step {
     Step::Surge { most: Amount::up(surge), until: ready }
 }

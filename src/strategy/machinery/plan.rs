@@ -74,8 +74,8 @@ pub struct Stage {
     pub limit: Option<NodeTimeLimit>,
     /// Whether a node counts as done if something else deletes its instance. If false, that is a provisioning error.
     pub skips_gone: bool,
-    /// Whether this upgrade stage may run outside the maintenance window. Set for a stage that was requested together
-    /// with the previous stage and was only queued behind it.
+    /// Whether this upgrade stage may run outside the maintenance window. Set if the real tool starts it together with
+    /// the previous stage, such as K3s agent Jobs that only wait for the server Jobs.
     pub any_time: bool,
     /// Steps to run after all of a group's nodes are upgraded.
     pub finish: Vec<FinalStep>,
@@ -112,8 +112,8 @@ pub enum NodeAdmission {
 pub struct NodeTimeLimit {
     /// The longest time that one node's upgrade may take.
     pub span: Span,
-    /// Whether time spent waiting for earlier stages counts against the limit. Applies only to the nodes that a node
-    /// group upgrades first.
+    /// Whether the time limit counts from the start of the cluster upgrade rather than from the node's own start.
+    /// Applies only to the first nodes that a node group starts upgrading.
     pub waited: bool,
 }
 
@@ -165,7 +165,7 @@ impl Groups {
 /// Which nodes of a group to upgrade.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NodeSelection {
-    /// Nodes that are not at the target version, and nodes that an interrupted run left cordoned.
+    /// Nodes that are not at the target version, and nodes that an interrupted upgrade left cordoned.
     Outdated,
     /// Nodes at an older minor version.
     OlderMinor,
@@ -191,11 +191,11 @@ impl Amount {
     pub const fn count(count: u32) -> Amount {
         Amount { of: IntOrPercent::Int(count), up: true }
     }
-    /// Creates an amount whose percentage rounds up.
+    /// Creates a number of nodes from a count or a percentage of the node group. A percentage is rounded up.
     pub const fn up(of: IntOrPercent) -> Amount {
         Amount { of, up: true }
     }
-    /// Creates an amount whose percentage rounds down.
+    /// Creates a number of nodes from a count or a percentage of the node group. A percentage is rounded down.
     pub const fn down(of: IntOrPercent) -> Amount {
         Amount { of, up: false }
     }
@@ -296,8 +296,8 @@ pub enum Concurrency {
         /// Delay between two batches of node upgrades.
         soak: Span,
     },
-    /// An agent on each node polls every `period`, from a random offset, and starts the node's upgrade if it can take a
-    /// lock.
+    /// An agent on each node, such as kured, tries every `period` (from a random offset) to take a cluster-wide reboot
+    /// lock, and upgrades its node once it holds the lock.
     Lock {
         /// Number of nodes that can hold the cluster-wide reboot lock at once.
         capacity: u32,
@@ -507,7 +507,7 @@ pub enum ErrorAction {
     Retry(Span),
     /// Uncordons the failed node and moves it to the back of the queue of nodes to upgrade.
     PutBack,
-    /// Leaves the node as it is, still counting against the concurrency limit. The plan never finishes.
+    /// Leaves the failed node as it is and keeps counting it as being upgraded, so the upgrade never finishes.
     Hold,
     /// Ignores the error and continues with the node's next upgrade step.
     Ignore,

@@ -49,8 +49,8 @@ pub(super) fn revert_control_plane_template(turn: &mut ActorTurn<'_, '_>) -> Vec
     new.map(|(node, _)| node).collect_vec()
 }
 
-/// Returns the steps that remove a new node during a rollback. A control-plane node is replaced the same way as during
-/// the upgrade, and never while another one is missing.
+/// Returns the steps that remove a new node during a rollback. A worker is drained and terminated. A control-plane node
+/// is replaced, with the replacement launched first only if the upgrade did that too.
 pub(super) fn new_node_removal_steps(group: UpgradeGroup, stage: &Stage) -> Vec<Step> {
     let surges = stage.steps.iter().any(|step| matches!(step, Step::Surge { .. }));
     match group {

@@ -29,7 +29,7 @@ pub struct PlanExecutor {
     /// The node groups in the upgrade plan's current stage that have not started yet, in order.
     pending_groups: Vec<UpgradeGroup>,
     running_groups: Vec<GroupUpgrade>,
-    /// Surge nodes that an interrupted run of this upgrade launched and that no node group has reused yet.
+    /// Surge nodes that the upgrade tool launched before it was interrupted and that no node group has reused yet.
     leftover_surge_nodes: Vec<NodeId>,
     /// When the first node group's upgrade started.
     started_at: Option<Time>,
@@ -39,8 +39,8 @@ pub struct PlanExecutor {
     state: PlanState,
 }
 
-/// An upgrade plan, with the options that only built-in strategies use. The options are not in [`Plan`], because adding
-/// a field to that all-public struct would break the crate's API.
+/// An upgrade plan, plus the drain options and per-pool overrides that only built-in strategies use. They are not
+/// fields of [`Plan`], because adding a field to that public struct would break code that constructs it.
 #[derive(Clone, Debug)]
 struct PlanRunConfig {
     plan: Plan,
@@ -96,7 +96,7 @@ impl Actor for PlanExecutor {
 }
 
 impl PlanExecutor {
-    /// Creates a run of `plan` that has not started yet.
+    /// Creates an upgrade tool that will execute the upgrade plan `plan` from its first stage.
     pub fn new(plan: Plan) -> PlanExecutor {
         let config = PlanRunConfig { plan, drain_options: ExtraDrainOptions::DEFAULT, pool_overrides: BTreeMap::new() };
         PlanExecutor {
@@ -130,7 +130,7 @@ impl PlanExecutor {
         self
     }
 
-    /// Overrides how `pool` is upgraded: it uses the last upgrade stage and the drain options of `pool_run`'s plan.
+    /// Makes `pool` use the node upgrade steps and drain options of another upgrade tool, `pool_run`.
     pub(in crate::strategy) fn with_pool_override(mut self, pool: PoolId, pool_run: &PlanExecutor) -> PlanExecutor {
         let group_stage =
             pool_run.config.plan.stages.last().map(|stage| (pool, (stage.clone(), pool_run.config.drain_options)));
@@ -244,9 +244,9 @@ impl PlanExecutor {
         began
     }
 
-    /// Stops the upgrade after a node group has failed, but lets rollbacks finish first. Returns whether any is still
-    /// in progress. `rolled_back` means that the failed group rolled back, in which case the other groups do too if
-    /// they can.
+    /// Fails the upgrade after a node group has failed, once no group is rolling back any more. Returns true while a
+    /// rollback is still in progress. If the failed group rolled back (`rolled_back`), the other running groups are
+    /// rolled back too where possible.
     fn fail_upgrade_after_rollbacks(&mut self, rolled_back: bool, turn: &mut ActorTurn<'_, '_>) -> bool {
         self.pending_groups.clear();
         if rolled_back {

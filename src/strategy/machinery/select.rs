@@ -15,7 +15,7 @@ use crate::world::messages::reported::{Instance, ReportedState};
 pub(super) struct NodesToUpgrade {
     pub(super) nodes: Vec<NodeId>,
     pub(super) partly_upgraded: Vec<(NodeId, usize)>,
-    /// Number of running instances in the group, excluding those terminated just now and still reported as running.
+    /// Number of running instances in the node group, not counting any that the upgrade tool has just terminated.
     pub(super) group_size: usize,
 }
 
@@ -29,8 +29,8 @@ pub(super) fn select_nodes_to_upgrade(
     let (seen, terminated) = (turn.seen, just_terminated_instances(turn));
     let machines = group.machines(seen).filter(|(node, _)| terminated.binary_search(node).is_err()).collect_vec();
     let is_upgraded = |node: NodeId, machine: &Instance| match stage.select {
-        // Versions do not show which nodes are done, so count those whose Node object was registered after the upgrade
-        // started.
+        // All nodes are replaced or restarted whatever their version, so a node counts as done if its Node object was
+        // registered after the upgrade started.
         NodeSelection::All => seen.node(node).is_some_and(|object| object.registered > plan_start),
         NodeSelection::Outdated | NodeSelection::First(_) => machine.version == seen.target(machine.pool),
         NodeSelection::OlderMinor => is_at_target_minor_version(machine, seen),
@@ -78,8 +78,8 @@ fn is_at_target_minor_version(instance: &Instance, cluster_view: &ReportedState<
     (instance.version.major, instance.version.minor) == (target.major, target.minor)
 }
 
-/// Returns the index of the step at which an interrupted in-place upgrade resumes: the step after the last
-/// `Step::Transition`. Returns `None` unless there is such a step and an uncordon follows it.
+/// Returns the step at which to resume a node that was upgraded in place but is still cordoned: the one after the last
+/// install or reboot (`Step::Transition`). `None` if there is no install or reboot, or no uncordon follows it.
 fn post_install_step_index(steps: &[Step]) -> Option<usize> {
     let last = steps.iter().rposition(|step| matches!(step, Step::Transition(_)))?;
     steps[last..].contains(&Step::Uncordon).then_some(last + 1)

@@ -41,7 +41,7 @@ pub(super) struct StaticPodUpgrade {
 }
 
 impl StaticPodUpgrade {
-    /// Starts upgrading the components that are not at the target version.
+    /// Starts upgrading the static pods of control-plane node `master` that are not at the target version.
     pub(super) fn begin(config: &StaticPodSwap, master: MasterId, turn: &ActorTurn<'_, '_>) -> StaticPodUpgrade {
         let restarts_all = config.one_process
             && config.processes.iter().any(|process| needs_static_pod_update(master, *process, turn));

@@ -255,8 +255,8 @@ fn a_blocked_drain_fails_the_job_at_its_deadline_and_no_other_node_starts() {
     harness.run_until(time_at_hours(30));
     let cordons = harness.times_logged("order cordon workers").len();
     assert_eq!((cordons, harness.outcome.is_none()), (1, true));
-    // The upgrade starts at 60 s. The Job's 15 min deadline counts from then, although it first waits for the control
-    // plane.
+    // The upgrade Job's 15 min deadline counts from the start of the upgrade at 60 s, including the time that the Job
+    // waits for the control plane.
     let took = harness.times_logged("remark: failed to drain")[0].since(time_at_secs(60));
     assert!((Span::mins(15)..Span::mins(15) + Span::secs(6)).contains(&took), "{took}");
 }

@@ -131,8 +131,8 @@ fn parse_surge_setting(item: &Item<'_>) -> Option<Surge> {
     each.map(|each| Surge { by: SurgeBy::PerZone { each, least: Amount::up(least) }, until })
 }
 
-/// Parses an upgrade step. Reports an error if it is only for workers and `groups` has control-plane nodes, or the
-/// other way round.
+/// Parses a node upgrade step. Reports an error for a workers-only step if `groups` has control-plane nodes, and for a
+/// control-plane-only step if `groups` has only workers.
 fn parse_step_for_node_groups(item: &Item<'_>, groups: &Groups) -> Option<Step> {
     let step = parse_upgrade_step(item)?;
     let wrong = match &step {

@@ -242,7 +242,8 @@ impl KubectlDrainActor {
     }
 }
 
-/// Resolves a node name, or `busiest`, to a running, registered node.
+/// Returns the running, registered node named `label`. The keyword `busiest` selects the worker with the most pods, not
+/// counting DaemonSet pods.
 fn resolve_node_name(label: &str, cluster_view: &ReportedState<'_>) -> Option<NodeId> {
     let mut nodes =
         cluster_view.instances().filter(|(node, machine)| machine.running && cluster_view.node(*node).is_some());

@@ -35,8 +35,8 @@ struct IdleActor;
 
 impl Actor for IdleActor {
     fn act(&mut self, seen: &ReportedState<'_>, _: &[CommandResponse], orders: &mut Orders) -> Wakeups {
-        // After a strategy ends, the simulation observes the cluster for another `spec.tail`. End early enough for that
-        // to fit within the simulated time limit, `spec.horizon`.
+        // The simulation keeps observing the cluster for the duration `spec.tail` after a strategy ends. End that long
+        // before the simulation's time limit, `spec.horizon`.
         let end = Time::ZERO + seen.spec.horizon.saturating_sub(seen.spec.tail);
         if seen.now >= end {
             orders.ended = Some(Ok(()));

@@ -18,7 +18,7 @@ pub(crate) struct WorkloadName {
     pub(crate) name: String,
 }
 
-/// Looks up instances by name. A control-plane node is indexed by both its Node name and its name in reports.
+/// Looks up nodes by name. A control-plane node is found by its Node name and by the name that reports use for it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct NodeNameIndex {
     by_name: BTreeMap<String, NodeId>,

@@ -36,7 +36,7 @@ pub(super) struct RunbookConfig {
     pub(super) kops_max_unavailable: Option<IntOrPercent>,
 }
 
-/// A command's non-zero exit.
+/// The failure of a runbook command: its non-zero exit code, its error message and a suggested fix.
 #[derive(Clone, Debug)]
 pub(crate) struct CommandError {
     pub(super) exit_code: u8,
@@ -99,7 +99,7 @@ pub(super) type CommandExitResult = Result<(), CommandError>;
 /// The result of starting a runbook command: its remaining work, or `None` if it has already succeeded.
 pub(super) type CommandStartResult = Result<Option<Box<dyn RunningCommand>>, CommandError>;
 
-/// The remaining work of a command that takes simulated time.
+/// A runbook command that has started and needs more simulated time to finish, such as `kubectl drain`.
 pub(super) trait RunningCommand: BoxedCommandClone + Debug + Send + Sync {
     /// Continues the runbook command. Returns its exit result, or `None` after registering when to continue again.
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult>;
@@ -122,7 +122,7 @@ impl Clone for Box<dyn RunningCommand> {
     }
 }
 
-/// Reports that a runbook command has started but not finished. `task` does its remaining work.
+/// Wraps `task` as the return value of a runbook command that has started and needs more simulated time to finish.
 pub(super) fn command_still_running(task: impl RunningCommand + 'static) -> CommandStartResult {
     Ok(Some(Box::new(task)))
 }
@@ -184,7 +184,8 @@ impl CommandContext<'_, '_, '_> {
         has_reached
     }
 
-    /// Keeps a runbook command waiting for a cluster change and reports `reason`. Returns false after the timeout.
+    /// Makes a runbook command, such as `kubectl wait`, check again after the cluster changes, and reports `reason` as
+    /// what it waits for. Returns false instead if the command has timed out.
     pub(super) fn keep_waiting(&mut self, poll_schedule: PollSchedule, reason: WaitReason) -> bool {
         let waits = self.turn.now() < poll_schedule.deadline;
         if waits {
@@ -230,7 +231,7 @@ impl<'c, 'a, 'r> CommandContext<'c, 'a, 'r> {
     }
 }
 
-/// How often, and until when, a command checks the cluster for a condition.
+/// How often, and until when, a runbook command such as `kubectl wait` checks the cluster for its condition.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PollSchedule {
     pub(super) poll: Poll,

@@ -1,7 +1,7 @@
 //! The `runbook` strategy: a script of real commands, which is parsed and simulated but never executed.
 //!
-//! `syntax` expands the text into steps, `run` is the actor that works through them, and `tools` has each program's
-//! flags, effects and output. Drains, kOps and kubeadm run on the same code as the other strategies.
+//! The `syntax` module parses the script into a list of commands, `run` simulates them in order, and `tools` models
+//! each program, such as kubectl. Drains, kOps and kubeadm use the same code as the other strategies.
 
 mod cluster;
 mod context;
@@ -25,11 +25,11 @@ use super::shell::SHELL_COMMAND_STARTUP_TIME_SETTING;
 use super::start::START;
 use crate::config::{CatalogEntry, Setting, SettingKind};
 
-/// The setting that holds the runbook's text.
+/// The key of the setting that holds the runbook's text, a shell script of upgrade commands.
 pub(crate) const RUNBOOK_COMMANDS_SETTING_KEY: &str = "commands";
 /// The key of the setting that holds the runbook's file name, which reports print.
 pub(crate) const RUNBOOK_FILE_SETTING_KEY: &str = "file";
-/// The setting that selects the kOps release.
+/// The key of the runbook setting that selects which kOps release its `kops` commands simulate.
 pub(crate) const KOPS_RELEASE_SETTING_KEY: &str = "kops";
 /// The keys of the settings that hold the kOps cluster spec's `rollingUpdate.maxSurge` and `maxUnavailable`.
 pub(crate) const KOPS_SPEC_SETTING_KEYS: [&str; 2] = ["kops_max_surge", "kops_max_unavailable"];

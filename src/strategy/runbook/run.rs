@@ -37,7 +37,8 @@ pub struct RunbookRun {
 enum StepProgress {
     NotStarted,
     Starting(CommandStartupDelay),
-    /// `ssh` is connecting to the node. Holds the ID of the simulator command that tests the connection.
+    /// `ssh` is connecting to the node. Holds the node, and the ID of the pending request that tests if it is
+    /// reachable.
     Connecting(NodeId, u32),
     Running(Box<dyn RunningCommand>),
 }
@@ -175,7 +176,7 @@ impl RunbookRun {
         error
     }
 
-    /// Advances the current command, and logs its exit once it has returned.
+    /// Starts or continues the runbook command `step`. Once it exits, logs its exit code and returns its result.
     fn run_step(&mut self, step: &RunbookStep, turn: &mut ActorTurn<'_, '_>) -> Option<CommandExitResult> {
         if let StepProgress::NotStarted = self.step_progress {
             self.log.push(CommandLogEntry {
@@ -204,7 +205,8 @@ impl RunbookRun {
         Some(exit)
     }
 
-    /// After a runbook's last command, finds the first unfinished or unsupported change that it left in the cluster.
+    /// Finds the first problem left when the runbook ends: a minor kubelet upgrade without a drain, a node that is
+    /// still cordoned, a kubelet that was installed but not restarted, or an outdated control-plane component.
     fn find_unfinished_work(&self, cluster_view: &ReportedState<'_>) -> Option<RunbookFailure> {
         let stop = |command: usize, what: String, fix: String| RunbookFailure {
             command_index: command,

@@ -1,4 +1,4 @@
-//! What the commands of a runbook leave behind for later commands.
+//! State that runbook commands change and later commands read, such as installed packages and etcd snapshots.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,9 +13,9 @@ use crate::world::messages::fact::{StepPhase, UpgradeUnit};
 #[derive(Clone, Debug, Default)]
 pub(super) struct CommandSideEffects {
     pub(super) nodes: Arc<NodeNameIndex>,
-    /// The last command that cordoned each node.
+    /// For each node that the runbook has cordoned, the log index of the last command that did so.
     pub(super) cordoned_by: BTreeMap<NodeId, usize>,
-    /// For each node whose kubelet has not restarted since a package install, the index of the installing command.
+    /// Nodes with a newly installed kubelet that is not restarted yet, each with the install command's log index.
     pub(super) kubelets_awaiting_restart: BTreeMap<NodeId, usize>,
     /// The first command that changed a kubelet's minor version without draining the node, and that node.
     pub(super) undrained_upgrade: Option<(usize, NodeId)>,

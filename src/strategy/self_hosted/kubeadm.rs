@@ -118,9 +118,9 @@ static KUBEADM_SETTINGS: [Setting; 11] = [
     ),
 ];
 
-/// Returns the steps of `kubeadm upgrade apply` or `kubeadm upgrade node` on a control-plane node. Each static pod has
-/// `deadline` to become Ready. If `stop_api_server` is set, the API server is restarted that long before etcd is
-/// upgraded.
+/// Returns the steps of `kubeadm upgrade apply` or `kubeadm upgrade node` on a control-plane node. `deadline` is the
+/// timeout for each static pod to become Ready. If `stop_api_server` is set, the API server is restarted first, and the
+/// etcd upgrade begins after that delay.
 pub(in crate::strategy) fn control_plane_steps(
     pull_images: Span,
     upgrades_etcd: bool,
@@ -183,7 +183,7 @@ pub(super) fn static_pod_step_with_deadline(process: ControlPlaneProcess, deadli
     })
 }
 
-/// Returns the steps common to all nodes: cordon, drain, upgrade the kubelet, wait for Ready and uncordon.
+/// Returns the steps that upgrade any node's kubelet: cordon, drain, install, wait for Ready and uncordon.
 fn kubelet_upgrade_steps(values: &SettingValues) -> Vec<Step> {
     vec![
         Step::Cordon,

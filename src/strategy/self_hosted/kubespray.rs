@@ -1,4 +1,4 @@
-//! Kubespray's Ansible playbook `upgrade_cluster.yml`.
+//! Simulates an upgrade by Kubespray's Ansible playbook `upgrade_cluster.yml`.
 
 use super::kubeadm::{STATIC_POD_READY_TIMEOUT, static_pod_step_with_deadline};
 use crate::base::{IntOrPercent, Span};

@@ -17,8 +17,8 @@ pub static KURED: StrategyEntry = StrategyEntry {
     hides_etcd: false,
 };
 
-/// Minimum and maximum delay before a restarted kured checks whether it holds the reboot lock. Source: kured
-/// `cmd/kured/main.go`, `rebootAsRequired`: delaytick of a minute.
+/// Minimum and maximum delay before a restarted kured checks whether it holds the reboot lock: about a minute. Source:
+/// kured `cmd/kured/main.go`, the `delaytick` timer in `rebootAsRequired`.
 const REBOOT_LOCK_CHECK_DELAY_RANGE: (Span, Span) = (Span::secs(30), Span::secs(90));
 
 static KURED_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
@@ -146,7 +146,8 @@ fn kured_reboot_plan(values: &SettingValues) -> Plan {
         Step::Drain(Drain { how, on_deadline: OnDeadline::Fail }),
         Step::Wait(StepPhase::Detaching, values.span("reboot_delay")),
         Step::Transition(Transition::Reboot),
-        // After the reboot, kured waits for the node to be Ready and for its next check of the reboot lock.
+        // After the reboot, wait for the node to be Ready, and then for the restarted kured to see that it holds the
+        // lock.
         Step::Gate(node_ready(WATCH_POLL)),
         Step::Delay(StepPhase::Gate, REBOOT_LOCK_CHECK_DELAY_RANGE.0, REBOOT_LOCK_CHECK_DELAY_RANGE.1),
         Step::Uncordon,

@@ -18,8 +18,8 @@ pub static SYSTEM_UPGRADE_CONTROLLER: StrategyEntry = StrategyEntry {
     hides_etcd: false,
 };
 
-/// Retry schedule of a Job's failed pods, whose backoff doubles from 10 s to 6 min. Estimate: 10 s at first, and 6 min
-/// once 5 min have passed. Source: kubernetes pkg/controller/job/job_controller.go, DefaultJobPodFailureBackOff.
+/// When a Job retries a failed pod. Kubernetes doubles the delay from 10 s up to 6 min. Estimate: 10 s for the first 5
+/// min, then 6 min. Source: kubernetes pkg/controller/job/job_controller.go, DefaultJobPodFailureBackOff.
 const K8S_JOB_POD_RETRY_SCHEDULE: DrainAttempts =
     DrainAttempts { length: Span::ZERO, pause: Span::secs(10), slow_after: Span::mins(5), slow_pause: Span::mins(6) };
 

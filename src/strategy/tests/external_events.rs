@@ -1,4 +1,5 @@
-//! Random cluster changes, for the tests that compare polling only after changes with polling at every tick.
+//! Random cluster changes, for testing that an upgrade has the same outcome whether the simulator runs every poll or
+//! skips the polls at which nothing has changed.
 
 use proptest::prelude::*;
 
@@ -6,7 +7,8 @@ use super::harness::Harness;
 use crate::base::{Span, Time};
 use crate::world::store::{ApiError, NodeReady};
 
-/// A cluster change during a test: its time in milliseconds, then the new value or the duration in milliseconds.
+/// A cluster change that a test injects. The first field is its time in milliseconds. The second is the
+/// PodDisruptionBudget's new `disruptionsAllowed`, or the length of the outage in milliseconds.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum ExternalEvent {
     SetDisruptionsAllowed(u64, u32),
@@ -24,7 +26,8 @@ pub(crate) fn any_external_event() -> impl Strategy<Value = ExternalEvent> {
 }
 
 impl Harness {
-    /// Runs a two-worker cluster with three pods until `limit` while `events` occur, and returns the log.
+    /// Adds three pods to the two workers, runs the upgrade until `limit` while injecting `events`, and returns the
+    /// log.
     pub(crate) fn transcript_with_events(
         mut self,
         events: &[ExternalEvent],

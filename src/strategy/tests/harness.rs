@@ -51,7 +51,7 @@ pub(crate) struct Harness {
     /// If true, new instances never register as nodes.
     pub(crate) broken_boot: bool,
     pub(crate) actor: Box<dyn Actor>,
-    /// Number of times the tool has been restarted. Responses to earlier processes are dropped.
+    /// Number of times the tool under test has been restarted. Responses to requests sent before a restart are dropped.
     tool_restart_count: u32,
     pub(crate) wake_conditions: Wakeups,
     pub(crate) actor_calls: u64,

@@ -1,4 +1,5 @@
-//! Executes the commands of upgrade tools and other operators on the cluster. Fault injection is in `faults`.
+//! Executes the commands that upgrade tools and other external agents send to the cluster, such as a cordon or a
+//! reboot. Fault injection is in `faults`.
 
 use crate::base::{Id, Version};
 use crate::world::cluster::etcd_members::EtcdMemberChangeRequester;

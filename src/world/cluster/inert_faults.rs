@@ -10,20 +10,22 @@ use crate::world::components::kubelet::{CrashTarget, KubeletDisturbance};
 use crate::world::messages::disturbance::Disturbance;
 use crate::world::store::{Component, LeaseObject, Revision};
 
-/// Identifies the latest boot, process start or leader change that could have activated a dormant fault.
+/// Some injected faults have no effect until an event triggers them, such as a hanging boot until the next boot. This
+/// identifies the latest such boot, process start or leader change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum LatentFaultTrigger {
     /// An instance's stable name and boot count. The name is used because ids can differ between runs.
     Boot((Name, u32)),
-    /// The start count of an etcd member's process.
+    /// How many times an etcd member has started. Corrupt data is detected only at a start.
     Start(u32),
     /// The controller manager's and the scheduler's leases, each with the revision at which its holder last changed.
     Leases([(LeaseObject, Revision); 2]),
 }
 
 impl World {
-    /// Whether an injected fault can have no further effect: its target is gone, or it is dormant and will stay so.
-    /// `repair` undoes the fault. `final_world` is the cluster at the end of the run if no more faults occur.
+    /// Whether an injected fault can have no further effect: its node or pod is gone, or it waits for an event, such as
+    /// a boot, that will not happen. `repair` undoes the fault. `final_world` is the cluster at the end of the run if
+    /// no more faults occur.
     pub(crate) fn fault_has_no_further_effect(&self, repair: Disturbance, final_world: &World) -> bool {
         let last = self.last_dormant_fault_trigger(repair);
         self.is_fault_target_gone(repair) || last.is_some() && last == final_world.last_dormant_fault_trigger(repair)
@@ -37,7 +39,7 @@ impl World {
             Disturbance::Kubelet(KubeletDisturbance::Restart(node)) | Disturbance::RestartKubelet(node) => {
                 self.kubelets.is_down(node)
             }
-            // For all other faults, report that they have an effect. A wrong `false` only makes the run take longer.
+            // Assume that every other fault has an effect. If that is wrong, the only cost is extra simulation time.
             _ => false,
         }
     }
@@ -54,13 +56,14 @@ impl World {
             | Disturbance::MendBoot(node) => !self.cloud.instances()[node].running && !self.net.host(node).powered,
             Disturbance::Kubelet(KubeletDisturbance::ContainersLive(CrashTarget::Pod(pod)))
             | Disturbance::ContainersLive(CrashTarget::Pod(pod)) => self.store.pods().now(pod).gone,
-            // For all other faults, assume that the target exists. A wrong `false` only makes the run take longer.
+            // For all other faults, assume that the node or pod still exists. If that is wrong, the only cost is extra
+            // simulation time.
             _ => false,
         }
     }
 
-    /// The latest event that could have activated the dormant fault that `repair` undoes, such as a boot for a
-    /// hanging-boot fault. `None` if the fault has already taken effect or needs no trigger.
+    /// Identifies the latest event that could have triggered a waiting fault, such as a boot for a fault that makes
+    /// boots hang. `repair` undoes the fault. `None` if the fault has already taken effect or needs no trigger.
     fn last_dormant_fault_trigger(&self, repair: Disturbance) -> Option<LatentFaultTrigger> {
         match repair {
             Disturbance::Cloud(CloudDisturbance::MendBoot(node)) | Disturbance::MendBoot(node) => {
@@ -74,7 +77,8 @@ impl World {
                 let leases = [Component::ControllerManager, Component::Scheduler].map(|led| self.store.lease(led));
                 Some(LatentFaultTrigger::Leases(leases))
             }
-            // Treat all other faults as already active, not dormant. A wrong `None` only makes the run take longer.
+            // Assume that every other fault takes effect at once. If that is wrong, the only cost is extra simulation
+            // time.
             _ => None,
         }
     }

@@ -254,7 +254,7 @@ impl World {
         self.resume_kube_proxy_watch_if_idle(node);
     }
 
-    /// Stops buffering watch updates for the node's kube-proxy, unless it is in the middle of a sync.
+    /// Delivers the watch updates that were buffered for the node's kube-proxy, unless it is still in a sync.
     fn resume_kube_proxy_watch_if_idle(&mut self, node: NodeId) {
         if let Some(client) = self.proxies.client(node)
             && !self.proxies.is_busy(node)

@@ -19,10 +19,10 @@ use crate::world::store::ApiError;
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::ProbeRequest as Flight;
 
-/// First request id for synthetic probes. Regular API clients count up from zero.
+/// Request ids from this value up belong to synthetic probes (periodic test requests). Other clients count from zero.
 const FIRST_API_PROBE_REQUEST_ID: u32 = 1 << 31;
 
-/// An event of a synthetic probe.
+/// A scheduled event of a synthetic probe, a client that sends periodic test requests to etcd or the API servers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProbeEvent {
     /// A synthetic probe's next request is due.
@@ -69,7 +69,7 @@ struct ProbeClient {
     timeout_scheduled: bool,
 }
 
-/// All synthetic probes and their in-flight requests.
+/// All synthetic probes, which send periodic test requests to etcd or the API servers, and their requests in flight.
 #[derive(Clone, Debug, Default)]
 pub struct Probes {
     clients: IdVec<ProbeId, ProbeClient>,

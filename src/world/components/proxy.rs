@@ -19,14 +19,14 @@ pub enum ProxyEvent {
     Syncs {
         /// The node that runs this kube-proxy.
         node: NodeId,
-        /// The kube-proxy's process generation. Events from before a restart are ignored.
+        /// Identifies the kube-proxy process. The event is ignored if that process has since stopped or restarted.
         generation: u32,
     },
     /// A sync finishes. The kernel rules now reflect the EndpointSlices as of the start of the sync.
     Synced {
         /// The node that runs this kube-proxy.
         node: NodeId,
-        /// The kube-proxy's process generation. Events from before a restart are ignored.
+        /// Identifies the kube-proxy process. The event is ignored if that process has since stopped or restarted.
         generation: u32,
         /// The EndpointSlice revision that was programmed.
         revision: Revision,
@@ -175,8 +175,8 @@ impl Proxies {
         proxy.sync_count += 1;
         (proxy.rate_limiter, proxy.min_sync_pause) = proxy_sync_rate_limit(version, ctx);
         let mut draw = ctx.draw(Purpose::ProxySync, proxy.name, u64::from(proxy.sync_count));
-        // kube-proxy takes time to start. An eBPF CNI plugin that replaces it has already loaded the Services when pods
-        // get a network, so it adds no delay.
+        // kube-proxy takes time to start. An eBPF CNI plugin that replaces kube-proxy adds no delay, because it has
+        // loaded the Services before any pod on the node gets a network.
         let start_delay = match ctx.store.layout().network.has_ebpf_proxy {
             true => Span::ZERO,
             false => ctx.spec.timings.proxy_start.sample(&mut draw),

@@ -21,14 +21,16 @@ pub enum RouterEvent {
     Syncs {
         /// The ingress controller's pod.
         pod: PodId,
-        /// The ingress controller's process generation. Events from before a restart are ignored.
+        /// Identifies the ingress controller process. The event is ignored if that process has since stopped or
+        /// restarted.
         generation: u32,
     },
     /// The ingress controller finishes a sync. Its routes now reflect the EndpointSlices as of the start of the sync.
     Synced {
         /// The ingress controller's pod.
         pod: PodId,
-        /// The ingress controller's process generation. Events from before a restart are ignored.
+        /// Identifies the ingress controller process. The event is ignored if that process has since stopped or
+        /// restarted.
         generation: u32,
     },
 }
@@ -109,7 +111,8 @@ impl Routers {
         }
     }
 
-    /// Handles EndpointSlice or route changes from a pod's watch by requesting a sync, unless one is pending.
+    /// Requests a route sync of the ingress controller in `pod` after its watch reports a change, unless one is
+    /// pending.
     pub fn heard(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         if self.pods.get(&pod).is_some_and(|router| router.running && !router.sync_pending) {
             self.request_sync(pod, ctx);

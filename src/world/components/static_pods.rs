@@ -72,7 +72,7 @@ pub struct StaticPods {
 }
 
 impl StaticPods {
-    /// Creates manifests of `version` for `masters` control-plane nodes.
+    /// Creates the static pod state of `masters` control-plane nodes, with every static pod at Kubernetes `version`.
     pub fn new(masters: u32, version: Version) -> StaticPods {
         let manifest = StaticPodManifest { manifest_version: None, started_version: version, replacement_count: 0 };
         StaticPods { manifests: (0..masters).map(|_| [manifest; 4]).collect() }
@@ -89,15 +89,16 @@ impl StaticPods {
         self.manifests[master][process as usize].started_version
     }
 
-    /// Records the start of a static pod's process and returns its version. The version comes from the updated manifest
-    /// or, without one, is `machine`: the version preinstalled on the instance.
+    /// Records that a control-plane static pod starts, and returns its Kubernetes version: that of its manifest if an
+    /// upgrade has replaced it, or else `machine`, the version preinstalled on the instance.
     pub fn starts(&mut self, master: MasterId, process: ControlPlaneProcess, machine: Version) -> Version {
         let manifest = &mut self.manifests[master][process as usize];
         manifest.started_version = manifest.manifest_version.unwrap_or(machine);
         manifest.started_version
     }
 
-    /// Makes a node's static pods keep their versions, whatever is installed on the node later.
+    /// Pins a control-plane node's static pods to their current versions, so that installing another Kubernetes version
+    /// on the machine does not change them.
     pub(crate) fn keep_current_static_pod_versions(&mut self, replica: MasterId) {
         for manifest in &mut self.manifests[replica] {
             manifest.manifest_version.get_or_insert(manifest.started_version);

@@ -97,9 +97,11 @@ impl ElectedProcess {
 
 /// What a leader-elected component must do about an API response.
 pub(crate) enum RoutedResponse {
-    /// The election has consumed the response. The component applies the leadership change, if there is one.
+    /// The response was for the leader election itself. It holds the resulting change of leadership, if any, which the
+    /// component must apply.
     Election(Option<LeadershipChange>),
-    /// The response is to one of the component's own writes, sent with this request kind and object index.
+    /// The response is to one of the component's own API writes, such as a pod binding. `kind` identifies the type of
+    /// write, and `index` the object.
     ComponentWrite { kind: u32, index: usize },
 }
 
@@ -503,7 +505,8 @@ impl Election {
                 let term = self.candidates[leader].renewal_schedule;
                 term.map_or(self.record.last_renew_time, |term| term.last_renewal(ctx.now, retry))
             }
-            // The stored Lease has a newer revision than the election has recorded, so it was written just now.
+            // The Lease in the API store has changed since the last recorded acquisition, so treat it as written just
+            // now.
             Some(_) | None if record != self.record.acquired_revision => ctx.now,
             Some(_) | None => self.record.last_renew_time,
         };
@@ -551,13 +554,14 @@ fn event_for_component(component: Component, event: LeaseEvent) -> Event {
 }
 
 const LEASE_REQUEST_KIND: u32 = 0;
-/// Bit offset of the request kind in the token that matches an API reply to its request.
+/// Each API write carries a 32-bit token that matches the response to it. The type of write is stored from this bit up.
 const REPLY_TOKEN_KIND_SHIFT: u32 = 28;
 const REPLY_TOKEN_INCARNATION_SHIFT: u32 = 23;
 const REPLY_TOKEN_INCARNATION_MASK: u32 = 31;
 
-/// Packs the reply token that matches an API response to a write by a leader-elected process. It holds `kind` (below
-/// 16; 0 is the election's own Lease write), the incarnation modulo 32, and an object index below 8 million.
+/// Builds the 32-bit token that matches an API response to a leader-elected process's write. It holds the type of write
+/// (`kind`, below 16; 0 is a Lease write), the process's start count (`incarnation`) modulo 32, and the index of the
+/// written object (below 8 million).
 fn pack_reply_token(kind: u32, incarnation: u32, index: usize) -> u32 {
     debug_assert!(
         index < 1 << REPLY_TOKEN_INCARNATION_SHIFT,
@@ -568,7 +572,8 @@ fn pack_reply_token(kind: u32, incarnation: u32, index: usize) -> u32 {
         | index as u32
 }
 
-/// Unpacks an API reply's token into the request kind, whether process `incarnation` sent it, and the object index.
+/// Decodes the token of an API response. Returns the type of write, whether the process with start count `incarnation`
+/// sent it, and the index of the written object.
 fn unpack_reply_token(token: u32, incarnation: u32) -> (u32, bool, usize) {
     let same = token >> REPLY_TOKEN_INCARNATION_SHIFT & REPLY_TOKEN_INCARNATION_MASK
         == incarnation & REPLY_TOKEN_INCARNATION_MASK;

@@ -26,7 +26,7 @@ pub(super) struct LeasePollSchedule {
 pub(super) struct LeasePollCursor {
     pub(super) at: Time,
     schedule: LeasePollSchedule,
-    /// The time from which the next Lease poll was searched for. The result of that search is `at`.
+    /// `at` is the first Lease poll at or after this time.
     search_start: Time,
     /// The random stream for the intervals between the following Lease polls.
     interval_stream: Draw,

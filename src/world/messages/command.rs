@@ -18,61 +18,61 @@ pub enum NodeProcess {
     Proxy,
 }
 
-/// A command from an external agent, such as the upgrade tool. API commands go through the simulated API servers and
-/// can fail. Cloud and shell commands are always delivered.
+/// A command from an external agent, such as the upgrade tool. Kubernetes API requests go through the simulated API
+/// servers and can fail. Cloud API calls and shell commands on nodes are always delivered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Command {
-    /// API: sets the node's `spec.unschedulable` to true.
+    /// Cordons a node through the Kubernetes API: sets `spec.unschedulable` to true.
     Cordon(NodeId),
-    /// API: sets the node's `spec.unschedulable` to false.
+    /// Uncordons a node through the Kubernetes API: sets `spec.unschedulable` to false.
     Uncordon(NodeId),
-    /// API: adds the PreferNoSchedule taint that marks a node for replacement.
+    /// Adds the PreferNoSchedule taint that marks a node for replacement, through the Kubernetes API.
     TaintForUpdate(NodeId),
-    /// API: adds the label that excludes a node from external load balancers.
+    /// Adds the label that excludes a node from external load balancers, through the Kubernetes API.
     ExcludeFromBalancers(NodeId),
-    /// API: adds the `node.kubernetes.io/out-of-service` taint, which declares that the node is shut down.
+    /// Adds the `node.kubernetes.io/out-of-service` taint through the Kubernetes API, to declare the node shut down.
     TaintOutOfService(NodeId),
-    /// API: removes the `node.kubernetes.io/out-of-service` taint.
+    /// Removes the `node.kubernetes.io/out-of-service` taint through the Kubernetes API.
     UntaintOutOfService(NodeId),
-    /// API: evicts a pod through the Eviction API.
+    /// Evicts a pod through the Kubernetes Eviction API.
     Evict {
         /// The pod to evict.
         pod: PodId,
         /// Overrides the pod's termination grace period, if set.
         grace: Option<Span>,
     },
-    /// API: deletes a pod, bypassing PodDisruptionBudgets.
+    /// Deletes a pod through the Kubernetes API, bypassing PodDisruptionBudgets.
     Delete {
         /// The pod to delete.
         pod: PodId,
         /// Overrides the pod's termination grace period, if set.
         grace: Option<Span>,
     },
-    /// API: deletes a Node object.
+    /// Deletes a Node object through the Kubernetes API.
     DeleteNode(NodeId),
-    /// API: `kubectl rollout restart`.
+    /// Restarts a workload's pods through the Kubernetes API, as `kubectl rollout restart` does.
     RestartRollout(AppId),
-    /// API: applies a progressive delivery controller's change to a workload.
+    /// Sends the Kubernetes API a progressive delivery controller's change, such as a new canary traffic weight.
     Deliver(AppId, DeliveryChange),
-    /// Cloud: deregisters a control-plane node from the API load balancer.
+    /// Asks the cloud to deregister a control-plane node from the API load balancer.
     DeregisterServer(MasterId),
-    /// Cloud: deregisters a node from the workloads' external load balancers.
+    /// Asks the cloud to deregister a node from the workloads' external load balancers.
     DeregisterNode(NodeId),
-    /// Cloud: terminates an instance. Unless it was detached, its node group launches a replacement from the current
-    /// template.
+    /// Asks the cloud to terminate an instance. Unless it was detached, its node group launches a replacement from the
+    /// current launch template.
     Terminate(NodeId),
-    /// Cloud: detaches an instance from its node group, which launches a replacement. The detached instance keeps
-    /// running.
+    /// Asks the cloud to detach an instance from its node group, which launches a replacement. The detached instance
+    /// keeps running.
     Detach(NodeId),
-    /// Cloud: sets a node group's launch template.
+    /// Asks the cloud to set a node group's launch template.
     SetTemplate {
         /// The node pool, or `None` for the control plane.
         pool: Option<PoolId>,
         /// Kubernetes version of instances launched from now on.
         version: Version,
     },
-    /// Shell: signals a control-plane process, which then stays down.
+    /// Runs a shell command on a control-plane node that signals one of its processes. The process then stays down.
     StopMasterProcess {
         /// The control-plane node that runs the process.
         master: MasterId,
@@ -81,38 +81,38 @@ pub enum Command {
         /// The signal to send.
         signal: Signal,
     },
-    /// Shell: starts a control-plane process at the installed version.
+    /// Runs a shell command on a control-plane node that starts one of its processes at the installed version.
     StartMasterProcess {
         /// The control-plane node on which the process starts.
         master: MasterId,
         /// The process to start.
         process: ControlPlaneProcess,
     },
-    /// Shell: stops a node-level process. Containers keep running.
+    /// Runs a shell command on a node that stops the kubelet or kube-proxy. Containers keep running.
     StopNodeProcess {
         /// The node on which the process runs.
         node: NodeId,
         /// The process to stop.
         process: NodeProcess,
     },
-    /// Shell: starts a node-level process at the installed version.
+    /// Runs a shell command on a node that starts the kubelet or kube-proxy at the installed version.
     StartNodeProcess {
         /// The node on which the process runs.
         node: NodeId,
         /// The process to start.
         process: NodeProcess,
     },
-    /// Shell: installs packages of a Kubernetes version on a node. Running processes keep their version until they are
-    /// restarted.
+    /// Runs a shell command on a node that installs the packages of a Kubernetes version. Running processes keep their
+    /// version until they are restarted.
     Install {
         /// The node to install the packages on.
         node: NodeId,
         /// Kubernetes version of the node's processes that start from now on.
         version: Version,
     },
-    /// Shell: reboots a node. Its processes get SIGTERM, and its disk is preserved.
+    /// Reboots a node with a shell command. Its processes get SIGTERM, and its disk is preserved.
     Reboot(NodeId),
-    /// Shell: replaces a static pod's manifest. The kubelet stops the old pod and starts the new one.
+    /// Replaces a static pod's manifest file on its node. The kubelet stops the old pod and starts the new one.
     SwapStaticPod {
         /// The control-plane node that runs the static pod.
         master: MasterId,
@@ -121,67 +121,69 @@ pub enum Command {
         /// Kubernetes version of the new manifest. For etcd, it selects the etcd version bundled with that release.
         version: Version,
     },
-    /// Cloud: launches an additional instance in a node pool, from the pool's current template.
+    /// Asks the cloud to launch an additional instance in a node pool, from the pool's current launch template.
     Grow {
         /// The node pool that gets the new instance.
         pool: PoolId,
         /// Position of the new instance in the pool. No running instance may occupy it.
         slot: u32,
     },
-    /// Cloud: cancels a `Grow` that has not been fulfilled yet, restoring the pool's previous size.
+    /// Asks the cloud to cancel a launch that `Grow` requested and that is still pending. The node pool returns to its
+    /// previous size.
     Forgo {
         /// The node pool whose pending launch is cancelled.
         pool: PoolId,
         /// The position in the node pool that the cancelled launch (`Grow`) was to fill.
         slot: u32,
     },
-    /// Cloud: terminates an instance without replacement, shrinking its node group by one.
+    /// Asks the cloud to terminate an instance without replacement, shrinking its node group by one.
     Retire(NodeId),
-    /// Cloud: wipes a worker's disk and boots it from its node group's current template, under the same name.
+    /// Asks the cloud to wipe a worker's disk and boot it from its node group's current launch template, under the same
+    /// name.
     Reimage(NodeId),
-    /// etcd: transfers leadership. Has no effect unless `from` is the leader.
+    /// Transfers etcd leadership to another member. Has no effect unless `from` is the leader.
     MoveLeader {
         /// The etcd member that gives up leadership.
         from: MasterId,
         /// The new etcd leader. `None` picks the follower that has been connected to the leader the longest.
         to: Option<MasterId>,
     },
-    /// Cloud: launches an additional control-plane node from the control plane's template. It joins automatically, as
-    /// with `kubeadm join`.
+    /// Asks the cloud to launch an additional control-plane node from the control plane's launch template. It joins
+    /// automatically, as with `kubeadm join`.
     GrowMasters {
         /// Position of the new node in the control plane's node group. No running node may occupy it.
         slot: u32,
     },
-    /// Cloud: cancels the launch of an additional control-plane node, if that node has not been launched yet.
+    /// Asks the cloud to cancel the launch of an additional control-plane node, if it has not been launched yet.
     ForgoMaster {
         /// The position in the control plane's node group that the cancelled launch (`GrowMasters`) was to fill.
         slot: u32,
     },
-    /// etcd: removes a control-plane node's member from the etcd cluster. Completes when etcd has done so.
+    /// Removes a control-plane node's member from the etcd cluster. Completes when etcd has done so.
     RemoveMember(MasterId),
-    /// etcd: takes a snapshot, replacing the previous one.
+    /// Takes an etcd snapshot, replacing the previous one.
     Snapshot,
-    /// Shell, on all control-plane nodes: restores etcd from the latest snapshot. Completes when the members start.
+    /// Restores etcd from the latest snapshot on all control-plane nodes. Completes when the etcd members start.
     Restore,
-    /// API: removes the PreferNoSchedule taint that marks a node for replacement.
+    /// Removes the PreferNoSchedule taint that marks a node for replacement, through the Kubernetes API.
     UntaintForUpdate(NodeId),
-    /// API: removes the label that excludes a node from external load balancers.
+    /// Removes the label that excludes a node from external load balancers, through the Kubernetes API.
     IncludeInBalancers(NodeId),
-    /// Cloud: puts the node pool's future instances in a separate node group, so that zone rebalancing treats old and
-    /// new instances independently.
+    /// Asks the cloud to put the node pool's future instances in a separate node group, so that zone rebalancing treats
+    /// old and new instances independently.
     SeparateGroup(PoolId),
-    /// Shell: connects to a node. Fails with a timeout if the node is powered off or cut off from the network.
+    /// Opens a remote shell on a node. Fails with a timeout if the node is powered off or cut off from the network.
     Connect(NodeId),
-    /// Shell: installs a kubelet package, failing if the node is unreachable. Unlike after `Install`, the node's static
-    /// pods keep their version even if it reboots.
+    /// Installs a kubelet package on a node, and fails if the node is unreachable. The node's static pods keep their
+    /// version even if it reboots, which `Install` does not ensure.
     InstallKubelet {
         /// The node to install the package on.
         node: NodeId,
         /// Version of the kubelet from its next start.
         version: Version,
     },
-    /// Injects the fault that a `fault` command in a runbook (a custom upgrade procedure) refers to. Has no effect on
-    /// any other fault.
+    /// Injects a fault when a runbook (a custom upgrade procedure) reaches the `fault` command that names it. Ignored
+    /// if the fault is not waiting for such a command.
     InjectFault(FaultId),
 }
 

@@ -172,7 +172,7 @@ pub enum RolloutStage {
     Late,
     /// The new version passed and is promoted to stable.
     Promoted,
-    /// All requests go back to the stable version.
+    /// The rollout is aborted, and all requests go back to the stable version.
     Aborted,
     /// The rollout is complete: only pods of the new version are left.
     Completed,

@@ -239,7 +239,8 @@ impl<'a> ReportedState<'a> {
         };
         self.instances().filter(suits).count() as u32
     }
-    /// Returns a position (slot) in `node`'s node group for launching a new node in the same zone as `node`.
+    /// Returns a position in `node`'s node group at which a new node would be launched in the same zone as `node`. The
+    /// position determines the zone.
     pub(crate) fn node_group_slot_in_same_zone(&self, node: NodeId) -> u32 {
         let (instance, layout) = (self.instance(node), self.store.layout());
         let is_listed = layout.initial_node_at(instance.pool, 0).is_some();

@@ -16,7 +16,7 @@ pub struct ControlPlaneSpec {
     pub from: Version,
     /// The control plane's Kubernetes version after the upgrade.
     pub to: Version,
-    /// Intermediate (Kubernetes, etcd) version pairs of the upgrade, excluding the final version.
+    /// The versions that the control plane passes through before its final one, as (Kubernetes, etcd) pairs.
     pub hops: Vec<(Version, Version)>,
     /// Number of control-plane nodes, each with a voting etcd member. 1 to 9.
     pub replicas: u32,

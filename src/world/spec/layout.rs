@@ -12,9 +12,9 @@ use crate::world::ids::{AppId, NodeId, PoolId, ZoneId};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClusterLayout {
     pub(crate) control_plane: NodeGroupLayout,
-    /// The nodes of each node pool, indexed by pool. Empty in the default layout.
+    /// The nodes of each node pool, indexed by pool. Empty by default, when nodes differ only by pool and zone.
     pub(crate) pools: Vec<NodeGroupLayout>,
-    /// Each workload's scheduling constraints and initial pods, indexed by workload. Empty in the default layout.
+    /// Each workload's scheduling constraints and initial pods, indexed by workload. Empty by default.
     pub(crate) apps: Vec<WorkloadLayout>,
     pub(crate) quotas: Vec<QuotaLimit>,
     pub(crate) subnets: Vec<super::Subnet>,
@@ -129,7 +129,8 @@ pub(crate) struct InitialPod {
     pub(crate) is_pending: bool,
 }
 
-/// How far a scheduled pod gets toward Ready. The replacement of an unhealthy pod is assumed to get no further.
+/// Whether a scheduled pod becomes Ready, runs unready or never starts. The replacement of an unhealthy pod is assumed
+/// to be just as unhealthy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PodHealth {
     Ready,
@@ -241,8 +242,8 @@ impl ClusterLayout {
             .scheduling_attributes_of_node(location)
             .and_then(|profile| profile.eligibility_by_class.get(self.workload_layout(app).eligibility_class));
         let declared = declared.copied().unwrap_or(NodeEligibility { selected: true, tolerated: untainted });
-        // A node hidden from the scheduler has no real labels, but still needs its network plugin and kube-proxy. So
-        // DaemonSets that run on every node select it regardless.
+        // A node group that has no Node objects in the real cluster has no labels to match, but still needs its network
+        // plugin and kube-proxy. So DaemonSets that run on every node select it regardless.
         let selected = declared.selected || everywhere && !self.is_visible_to_scheduler(spec, location.pool);
         NodeEligibility {
             selected: selected && workload.suits(location.pool, open),

@@ -57,7 +57,8 @@ pub(crate) enum ClientAddressing {
     Cached(DnsCacheSettings),
 }
 
-/// DNS queries over UDP. A conntrack entry sends all queries from one source port to the same pod.
+/// Settings of clients that send DNS queries over UDP. A conntrack entry sends all queries from one source port to the
+/// same pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct DnsClientSettings {
     /// Whether clients keep their UDP sockets. Otherwise each DNS query has a random source port.

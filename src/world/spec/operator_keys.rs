@@ -23,7 +23,7 @@ const fn off_by_default_setting(
     Setting { key, about, kind, default, unit: "", source: OFF_BY_DEFAULT_SETTING_SOURCE }
 }
 
-/// The schema of the scenario table `[app.NAME.replication]`, except for the keys that name workloads.
+/// The allowed keys of `[app.NAME.replication]` in a scenario's TOML file, except for those that name workloads.
 pub(crate) static REPLICATION_SETTINGS_SCHEMA: CatalogEntry = CatalogEntry {
     name: "replication",
     about: "Makes the workload a replicated application: its pods are members that hold copies of the same data.",
@@ -143,7 +143,8 @@ pub(crate) static REPLICATION_SETTINGS_SCHEMA: CatalogEntry = CatalogEntry {
     sources: &["etcd documentation, FAQ: \"What is failure tolerance?\"", LONGHORN_SETTINGS_SOURCE],
 };
 
-/// The schema of the scenario table `[app.NAME.operator]`, except for the key `fields`.
+/// The allowed keys of `[app.NAME.operator]` in a scenario's TOML file, except for `fields`, which maps settings to
+/// custom resource fields.
 pub(crate) static OPERATOR_SETTINGS_SCHEMA: CatalogEntry = CatalogEntry {
     name: "operator",
     about: "The operator that manages the workload's pods and their PodDisruptionBudgets.",
@@ -178,7 +179,8 @@ pub(crate) static OPERATOR_SETTINGS_SCHEMA: CatalogEntry = CatalogEntry {
     sources: &["cloudnative-pg pkg/specs/poddisruptionbudget.go", LONGHORN_SETTINGS_SOURCE],
 };
 
-/// The schema of the scenario's `evictions` table for an admission webhook, except for the key `of`.
+/// The allowed keys of an admission webhook's `evictions` section in a scenario's TOML file, except for `of`, which
+/// lists the affected workloads.
 pub(crate) static EVICTION_WEBHOOK_SCHEMA: CatalogEntry = CatalogEntry {
     name: "evictions",
     about: "Makes the webhook act on evictions, so that an operator can move the pods itself.",

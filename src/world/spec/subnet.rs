@@ -7,7 +7,7 @@ use super::{ClusterLayout, Spec};
 use crate::world::ids::PoolId;
 use crate::world::instance::{Instance, LaunchFailure, RefusedLaunch};
 
-/// A range of IP addresses from which each node of some node pools takes a fixed number when it is launched.
+/// A subnet: a range of IP addresses that some node pools share. Each launched node takes a fixed number of them.
 #[derive(Clone, Debug)]
 pub(crate) struct Subnet {
     pub(crate) name: String,

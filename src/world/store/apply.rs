@@ -55,7 +55,7 @@ impl Store {
             }),
             Change::Deliver { app, delivery } => self.apply_progressive_delivery(*app, *delivery),
             Change::Lease { component, holder, known } => self.set_lease_holder(*component, *holder, *known),
-            // Node lease renewal times are kept outside this store.
+            // A node Lease renewal changes no stored object, because renewal times are tracked separately.
             Change::Renew { .. } => Ok(()),
             Change::RegisterNode { node, version } => {
                 self.nodes.change(*node, self.revision, |object| object.register(*version, now));

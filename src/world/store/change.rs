@@ -8,57 +8,57 @@ use crate::world::ids::{AppId, BudgetId, MasterId, NodeId, PodId, SetId, VolumeI
 /// A write to the API.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Change {
-    /// ReplicaSet controller: creates a pod.
+    /// The ReplicaSet controller creates a pod.
     CreatePod {
         /// The ReplicaSet that owns the pod.
         set: SetId,
     },
-    /// StatefulSet or DaemonSet controller: creates the pod for an ordinal or a node.
+    /// The StatefulSet or DaemonSet controller creates the pod for an ordinal or a node.
     CreatePodAt {
         /// The ControllerRevision (pod template revision) from which the pod is created.
         set: SetId,
         /// The StatefulSet ordinal, or the id of the DaemonSet pod's node.
         index: u32,
     },
-    /// Scheduler: gracefully deletes a pod to free capacity for another.
+    /// The scheduler gracefully deletes a pod to free capacity for another.
     Preempt {
         /// The pod to preempt.
         pod: PodId,
         /// The pod that needs the capacity.
         by: PodId,
     },
-    /// Attach-detach controller: records that a volume is attached to a node.
+    /// The attach-detach controller records that a volume is attached to a node.
     AttachVolume {
         /// The volume that was attached.
         volume: VolumeId,
         /// The node that the volume was attached to.
         node: NodeId,
     },
-    /// Attach-detach controller: records that a volume is detached.
+    /// The attach-detach controller records that a volume is detached.
     DetachVolume {
         /// The volume that was detached.
         volume: VolumeId,
     },
-    /// Kubelet: removes a volume from its node's `status.volumesInUse`.
+    /// The kubelet removes a volume from its node's `status.volumesInUse`.
     UnmountVolume {
         /// The volume that is no longer in use.
         volume: VolumeId,
     },
-    /// Deployment controller: sets or clears the condition Progressing=False with reason ProgressDeadlineExceeded.
+    /// The Deployment controller sets or clears the condition Progressing=False with reason ProgressDeadlineExceeded.
     RolloutStalls {
         /// The workload whose Progressing condition changes.
         app: AppId,
         /// Whether the Deployment's `progressDeadlineSeconds` is exceeded.
         stalls: bool,
     },
-    /// Scheduler: binds a pod to a node.
+    /// The scheduler binds a pod to a node.
     Bind {
         /// The pod to bind.
         pod: PodId,
         /// The node to bind the pod to.
         node: NodeId,
     },
-    /// Kubelet or node lifecycle controller: updates a pod's phase and readiness.
+    /// The kubelet or node lifecycle controller updates a pod's phase and readiness.
     PodStatus {
         /// The pod whose status is updated.
         pod: PodId,
@@ -67,33 +67,33 @@ pub enum Change {
         /// The pod's new Ready condition.
         ready: bool,
     },
-    /// Any client: deletes a pod gracefully.
+    /// A client of the Kubernetes API deletes a pod gracefully.
     DeletePod {
         /// The pod to delete.
         pod: PodId,
         /// Overrides the pod's termination grace period, if set.
         grace: Option<Span>,
     },
-    /// Kubelet or pod garbage collector: removes the Pod object (a delete with grace period 0).
+    /// The kubelet or pod garbage collector removes the Pod object (a delete with grace period 0).
     RemovePod {
         /// The Pod object to remove.
         pod: PodId,
     },
-    /// Drain tools: evicts a pod through the eviction subresource.
+    /// A drain tool, such as `kubectl drain`, evicts a pod through the eviction subresource.
     Evict {
         /// The pod to evict.
         pod: PodId,
         /// Overrides the pod's termination grace period, if set.
         grace: Option<Span>,
     },
-    /// Endpoint controller: updates pods in the EndpointSlices of a workload's Service.
+    /// The endpoint controller updates pods in the EndpointSlices of a workload's Service.
     Endpoints {
         /// The workload whose EndpointSlices are updated.
         app: AppId,
         /// The changed pods, each with its new endpoint state.
         pods: Vec<(PodId, Endpoint)>,
     },
-    /// Disruption controller: updates a PodDisruptionBudget's status.
+    /// The disruption controller updates a PodDisruptionBudget's status.
     BudgetStatus {
         /// The PodDisruptionBudget whose status is updated.
         budget: BudgetId,
@@ -110,59 +110,59 @@ pub enum Change {
         /// The store revision of the PDB that the controller read. The write conflicts if the PDB has changed since.
         known: Revision,
     },
-    /// Deployment controller: creates the ReplicaSet for a pod template, with zero replicas.
+    /// The Deployment controller creates the ReplicaSet for a pod template, with zero replicas.
     CreateSet {
         /// The workload that owns the new ReplicaSet.
         app: AppId,
         /// The pod template revision.
         template: u32,
     },
-    /// Deployment controller: scales a ReplicaSet.
+    /// The Deployment controller scales a ReplicaSet.
     ScaleSet {
         /// The ReplicaSet to scale.
         set: SetId,
         /// The new value of `spec.replicas`.
         replicas: u32,
     },
-    /// Autoscaler: sets a Deployment's `spec.replicas`.
+    /// An autoscaler sets a Deployment's `spec.replicas`.
     Scale {
         /// The workload to scale.
         app: AppId,
         /// The new value of `spec.replicas`.
         replicas: u32,
     },
-    /// `kubectl rollout restart`: creates a new pod template revision.
+    /// Creates a new pod template revision of a workload, as `kubectl rollout restart` does.
     NewTemplate {
         /// The workload to restart.
         app: AppId,
     },
-    /// Progressive delivery controller: changes a workload's ReplicaSets, Service or routes.
+    /// A progressive delivery controller, such as Argo Rollouts, changes a workload's ReplicaSets, Service or routes.
     Deliver {
         /// The workload that is being rolled out.
         app: AppId,
         /// The change to the workload's ReplicaSets, Service or routes.
         delivery: DeliveryChange,
     },
-    /// Kubelet: creates (or takes over) its Node object.
+    /// The kubelet creates (or takes over) its Node object.
     RegisterNode {
         /// The node to register.
         node: NodeId,
         /// The kubelet's version.
         version: Version,
     },
-    /// Kubelet: renews its node lease. Simulated as a write only if a webhook can reject lease updates.
+    /// The kubelet renews its node lease. Simulated as a write only if a webhook can reject lease updates.
     Renew {
         /// The node whose Lease is renewed.
         node: NodeId,
     },
-    /// Kubelet or node lifecycle controller: sets a node's Ready condition.
+    /// The kubelet or node lifecycle controller sets a node's Ready condition.
     NodeStatus {
         /// The node whose Ready condition is set.
         node: NodeId,
         /// The new status of the Ready condition.
         ready: NodeReady,
     },
-    /// Node lifecycle controller: sets a node's `not-ready` or `unreachable` taints.
+    /// The node lifecycle controller sets a node's `not-ready` or `unreachable` taints.
     NodeTaints {
         /// The node whose taints are set.
         node: NodeId,
@@ -171,40 +171,40 @@ pub enum Change {
         /// Whether the node has the NoExecute taint.
         no_execute: bool,
     },
-    /// Upgrade tool or autoscaler: cordons or uncordons a node.
+    /// An upgrade tool or autoscaler cordons or uncordons a node.
     Cordon {
         /// The node to cordon or uncordon.
         node: NodeId,
         /// The new value of `spec.unschedulable`.
         unschedulable: bool,
     },
-    /// Upgrade tool: adds or removes the PreferNoSchedule taint that kOps puts on nodes it will replace.
+    /// An upgrade tool adds or removes the PreferNoSchedule taint that kOps puts on nodes it will replace.
     PreferNoSchedule {
         /// The node to taint or untaint.
         node: NodeId,
         /// True adds the taint, false removes it.
         tainted: bool,
     },
-    /// Upgrade tool: adds or removes the label that excludes a node from external load balancers.
+    /// An upgrade tool adds or removes the label that excludes a node from external load balancers.
     ExcludeFromBalancers {
         /// The node to label or unlabel.
         node: NodeId,
         /// True adds the label, false removes it.
         excluded: bool,
     },
-    /// Upgrade tool or administrator: adds or removes the `node.kubernetes.io/out-of-service` taint.
+    /// An upgrade tool or administrator adds or removes the `node.kubernetes.io/out-of-service` taint.
     OutOfService {
         /// The node to taint or untaint.
         node: NodeId,
         /// True adds the taint, false removes it.
         tainted: bool,
     },
-    /// Upgrade tool or cloud controller manager: deletes the Node object.
+    /// An upgrade tool or cloud controller manager deletes the Node object.
     DeleteNode {
         /// The Node object to delete.
         node: NodeId,
     },
-    /// Leader election: acquires or releases a lease.
+    /// A controller manager or scheduler acquires or releases its leader-election Lease.
     Lease {
         /// The component that the lease belongs to.
         component: Component,

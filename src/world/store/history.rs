@@ -9,7 +9,8 @@ use crate::base::{Id, IdVec};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Revision(pub u64);
 
-/// Narrows a store revision to 32 bits. This is safe because `limits.events` caps a run's events, and so its writes.
+/// Narrows a store revision to 32 bits. It fits, because the `limits.events` setting caps the number of simulation
+/// events in a run, and with it the number of API writes.
 pub(super) fn revision_as_u32(revision: Revision) -> u32 {
     u32::try_from(revision.0).unwrap_or(u32::MAX)
 }

@@ -13,7 +13,7 @@ pub(crate) struct ReplicatedAppStatus {
     pub(crate) pdb_decisions: Vec<PdbDecision>,
 }
 
-/// A pod that an operator's PodDisruptionBudget selects.
+/// A pod that an operator's PodDisruptionBudget selects, and whether that PDB blocks its eviction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct PdbDecision {
     pub(crate) pod: PodId,

@@ -52,8 +52,8 @@ struct PodIdentity {
     slot_or_node: PodStateLocation,
 }
 
-/// The index of a pod's state in `Pods::slots`. Once that state is freed: the pod's node id, plus
-/// `POD_STATE_FREED_BIT`.
+/// Where a pod's state is stored: its index in the `Pods::slots` vector. After a removed pod's state is freed, this
+/// holds the pod's node id instead, with `POD_STATE_FREED_BIT` set.
 #[derive(Clone, Copy, Debug)]
 struct PodStateLocation(u32);
 
@@ -203,7 +203,8 @@ impl Pods {
         Some(index)
     }
 
-    /// Drops the oldest undo entry. If it was a removed pod's last one, also frees that pod's stored state.
+    /// Drops the oldest saved pod state from the undo log. If it was a removed pod's last one, also frees that pod's
+    /// storage.
     fn drop_oldest_undo_entry(&mut self) {
         let Some(UndoEntry { pod, removed_pod: went, .. }) = self.undo_log.pop_front() else { return };
         let position = self.dropped_undo_entries;

@@ -10,9 +10,9 @@ pub(crate) struct InstanceIndex {
     /// Running, non-detached control-plane instances. `workers` holds the same for each worker node group.
     control_plane: IdSet<NodeId>,
     workers: IdVec<PoolId, IdSet<NodeId>>,
-    /// For each slot (a node's number within its node group), the newest instance with that slot in any node group.
+    /// For each position within a node group (0, 1, ...), the newest instance at that position in any node group.
     newest_by_slot: Vec<Option<NodeId>>,
-    /// For each instance, the next older instance with the same slot (number within its node group), in any node group.
+    /// For each instance, the next older instance at the same position within a node group, across all node groups.
     previous_in_slot: IdVec<NodeId, Option<NodeId>>,
 }
 

@@ -43,7 +43,7 @@ struct CachedAddresses {
     backoff: Span,
 }
 
-/// A client's view of the workload to which it sends requests.
+/// A headless Service's pods, as seen by a client on `node`.
 #[derive(Clone, Copy)]
 struct HeadlessServiceView<'t, 'c> {
     app: AppId,

@@ -1,4 +1,5 @@
-//! Client groups that reach pods other than by TCP connections to a Service's cluster IP.
+//! Clients that do not open TCP connections to a Service's cluster IP: they send DNS queries over UDP, or connect to
+//! the pod addresses of a headless Service.
 
 use super::address_cache::AddressCaches;
 use super::backends::Backends;

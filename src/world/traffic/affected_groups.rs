@@ -33,9 +33,9 @@ impl ClientGroup {
             && self.counted_until > Time::ZERO
             && !self.outcome_totals_changed
     }
-    /// Whether a kube-proxy sync matters to these clients only if it changes how a load balancer target node forwards.
-    /// True for external clients that open a connection per request and whose requests are counted per time interval.
-    /// False if a proxy pod is involved, or if load balancer retries hide a failing pod.
+    /// Whether a kube-proxy sync affects these clients only by changing where load balancer target nodes forward. True
+    /// for external clients that open a connection per request, unless their requests are simulated one by one, pass
+    /// through a proxy pod, or avoid a failing pod only through load balancer retries.
     pub(super) fn depends_only_on_lb_forwarding(&self, ctx: &Ctx<'_>) -> bool {
         let spec = &ctx.spec.groups[self.id];
         let is_plain =
@@ -55,8 +55,8 @@ impl ClientGroup {
         }) || self.proxy_tier.as_ref().is_some_and(|tier| tier.routes_to_backend(pod))
             || self.single_requests.any_in_flight_at_pod(pod)
     }
-    /// Whether any request of the batch went to or through the pod. A batch that passed no proxy pod and no load
-    /// balancer node lists its pods in sorted order, which allows a binary search.
+    /// Whether any request in the batch `interval` went to or through the pod. If requests pass no proxy pod and no
+    /// load balancer node, the batch's pod list is sorted, so a binary search is used.
     fn batch_has_requests_to(&self, interval: &InFlightRequestBatch, pod: PodId, periods: &EndpointPeriods) -> bool {
         match &interval.shares {
             RequestDistribution::PerPod(shares) => {

@@ -39,7 +39,8 @@ pub(super) struct Backends {
     pub(super) has_slow_replica_set: bool,
     /// Whether any pod has ever been warming up or on a CPU-starved node.
     pub(super) has_had_slow_pod: bool,
-    /// For tests: disables the optimization for workloads with thousands of pods. Results must be the same without it.
+    /// For tests: always store a request share per pod, even if thousands of pods have equal shares. Results must not
+    /// change.
     pub(super) forces_per_pod_shares: bool,
 }
 

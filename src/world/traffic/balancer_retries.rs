@@ -12,8 +12,8 @@ use crate::world::messages::fact::LossCause;
 use crate::world::spec::{ClientPlacement, Connections};
 
 impl ConnectFailureOdds {
-    /// Computes the probabilities that a connection to one load balancer target is refused and that it times out. Both
-    /// arguments are fractions of all connections: those that fail at the target, and those that are sent to it.
+    /// Computes the probabilities that a connection to one load balancer target is refused or times out. Of all the
+    /// load balancer's connections, `target_fraction` go to this target and `loss_fractions` fail there.
     pub(super) fn from_losses(loss_fractions: &[(PodAndLossCause, f64)], target_fraction: f64) -> ConnectFailureOdds {
         let part = |silent: bool| {
             let loss_fractions =
@@ -41,7 +41,8 @@ struct BalancerRetryProbabilities {
 }
 
 impl BalancerRetryProbabilities {
-    /// Adds `count` load balancer targets with equal failure odds. How many of them get tried is hypergeometric.
+    /// Adds `count` load balancer targets that all fail with `failure_odds`. The load balancer picks targets at random
+    /// without repeats, so the number of these that it tries follows a hypergeometric distribution.
     fn add_targets(&mut self, failure_odds: ConnectFailureOdds, count: usize) {
         let (columns, before, all) = (self.columns, self.target_count, self.target_count + count);
         let rows = (self.failure_probabilities.len() / columns).min(all + 1);
@@ -52,8 +53,8 @@ impl BalancerRetryProbabilities {
         let mut chance = vec![0.0; rows];
         self.failure_probabilities.fill(0.0);
         for new in 0..rows.min(count + 1) {
-            // Hypergeometric recurrence: the probabilities that `new - 1` and `new` of the targets tried so far are
-            // added ones.
+            // `with_same` is the probability that exactly `new` of the load balancer targets tried so far are among the
+            // `count` being added. `with_one_fewer` is the same for `new - 1`. Both follow a hypergeometric recurrence.
             let (mut with_one_fewer, mut with_same) = (0.0, 0.0);
             for (chosen, chance) in chance.iter_mut().enumerate() {
                 let next_is_old = with_same * (before + new + 1).saturating_sub(chosen) as f64;
@@ -98,8 +99,8 @@ fn refusal_and_timeout_probabilities(
     attempts.failure_probabilities[0] = 1.0;
     targets.iter().for_each(|(fails, count)| attempts.add_targets(*fails, *count));
     let failing: Vec<&[f64]> = attempts.failure_probabilities.chunks(columns).collect();
-    // The probability that the client times out during attempt number `tried`, because that attempt is one more
-    // unanswered one than it can wait through. The unanswered attempts are equally likely to be in any position.
+    // The probability that the client gives up during attempt number `tried`. It can wait through `patience` connect
+    // timeouts, so this attempt must be the next one to time out. Timeouts are equally likely at any attempt.
     let gives_up_at = |tried: usize| failing[tried][patience + 1] * (patience + 1) as f64 / tried as f64;
     let ends_unanswered = |silent: usize| failing[tries][silent] * silent as f64 / tries as f64;
     let timed_out = (1..=tries).map(gives_up_at).sum::<f64>() + (0..=patience).map(ends_unanswered).sum::<f64>();

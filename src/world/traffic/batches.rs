@@ -29,15 +29,16 @@ pub(super) struct InFlightRequestBatch {
     pub(super) requests: RequestBatch,
     /// How the requests of this time interval were distributed over pods.
     pub(super) shares: RequestDistribution,
-    /// The load balancer's target nodes, grouped by the pods that they forwarded to. `shares` refers to these groups.
+    /// The load balancer's target nodes, grouped by the pods that they forwarded to. Entries of the `shares` field name
+    /// one of these groups instead of a single node.
     pub(super) target_classes: Option<Arc<[ForwardingClassSnapshot]>>,
     pub(super) client_count: usize,
     /// The fraction of the batch's original requests that no pod or connection failure has interrupted.
     pub(super) uninterrupted_fraction: f64,
 }
 
-/// Samples how many of `count` requests fail for each cause, as `(cause, count, expected count)`. If `all_fail`, the
-/// last cause takes all remaining requests, so that rounding cannot let one succeed.
+/// Samples how many of `count` requests fail. Returns each cause with the sampled number and its statistical mean. If
+/// `all_fail`, the last cause takes all remaining requests, so that rounding cannot let one succeed.
 pub(super) fn sample_losses_by_cause(
     probabilities: &[(PodAndLossCause, f64)],
     count: u64,

@@ -38,7 +38,8 @@ pub(super) struct Client {
     /// counter has moved since, they are out of date.
     pub(super) counted_conntrack_version: u64,
     pub(super) contribution: ClientRequestOutcomes,
-    /// The client group's total keep-alive requests (actual, expected) when this client's pool was last updated.
+    /// How many keep-alive requests the client's whole group had sent when this client's connection pool was last
+    /// updated: the randomly sampled number, and its statistical mean.
     pub(super) sent_at_last_pool_update: (u64, f64),
 }
 
@@ -60,8 +61,8 @@ impl Client {
     pub(super) fn is_refilling_pool(&self) -> bool {
         self.contribution.is_refilling_pool
     }
-    /// Returns how many requests the client's group has sent since the last call, as `(count, expected count)`.
-    /// `running_total` is the group's total so far.
+    /// Returns how many requests the client's group has sent since the last call: the randomly sampled number, and its
+    /// statistical mean. `running_total` is the same pair for all requests so far.
     pub(super) fn take_requests_since_last_call(&mut self, running_total: (u64, f64)) -> (u64, f64) {
         let (count, mean) = std::mem::replace(&mut self.sent_at_last_pool_update, running_total);
         (running_total.0 - count, running_total.1 - mean)
@@ -90,7 +91,7 @@ impl Client {
     }
 }
 
-/// One client's probabilities of request success and loss, which are summed into `ClientOutcomeTotals`.
+/// The probabilities that one client's requests succeed or are lost. `ClientOutcomeTotals` sums them over all clients.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct ClientRequestOutcomes {
     /// The distribution of the client's answered requests over pods, sorted.
@@ -103,13 +104,13 @@ pub(super) struct ClientRequestOutcomes {
     /// Whether the client's chance of losing a request changes with each request or over time, so that it cannot be
     /// cached.
     pub(super) has_changing_odds: bool,
-    /// Whether the client is reopening pooled connections, and none of its requests can fail meanwhile. Its pool is
-    /// then updated only when another change affects the client.
+    /// Whether the client is reopening pooled connections, and none of its requests can fail meanwhile. To save work,
+    /// the reopened connections are added only when the next cluster change affects the client.
     pub(super) is_refilling_pool: bool,
 }
 
 impl ClientRequestOutcomes {
-    /// Computes what one client contributes to its group's summed outcome probabilities, from its current state.
+    /// Computes one client's probabilities of request success and loss from its current state.
     pub(super) fn from_client(
         client: &Client,
         mode: RequestMode,

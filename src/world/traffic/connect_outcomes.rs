@@ -46,8 +46,8 @@ pub(super) struct ConnectOutcomes {
     pub(super) failures: Vec<(PodAndLossCause, f64)>,
     /// Whether some pod fails connections but is missing from `failures`, because load balancer retries always succeed.
     pub(super) retries_hide_failures: bool,
-    /// Set for load balancer traffic: the workload, and its target nodes grouped into classes that forward alike.
-    /// `successes` then has one path per class and pod, instead of one per node.
+    /// Set for load balancer traffic: the workload, and its target nodes grouped by the pods that they forward to.
+    /// `successes` then has one entry per group and pod, instead of one per node and pod.
     target_classes: Option<(AppId, Arc<[ForwardingClassSnapshot]>)>,
 }
 
@@ -118,7 +118,8 @@ impl ConnectOutcomes {
                 (outcomes.successes.len(), outcomes.failures.len(), f64::from(class.node_count) / targets);
             match &class.forwarding {
                 LbNodeForwarding::Fails(loss) => outcomes.failures.push(((None, *loss), share)),
-                // A pod is equally reachable through every reachable target node, so these paths do not name the node.
+                // The chance of reaching a pod is the same through every reachable load balancer target node, so do not
+                // record which node the connection goes through.
                 LbNodeForwarding::ToPods(pods) => {
                     pods.iter().for_each(|&(pod, part)| {
                         outcomes.add_outcome_for_pod(ConnectionPath { via: None, pod }, share * part, backends)

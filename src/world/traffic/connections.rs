@@ -1,7 +1,7 @@
 //! A client's pool of keep-alive connections, stored as counts.
 //!
-//! A pool has one slot per steady-state connection, and each request takes a random slot. A slot that has lost its
-//! connection tries to reconnect on each request until it succeeds.
+//! The pool aims for a fixed number of connections, and each request picks one of them at random. A request that picks
+//! a missing connection tries to reopen it.
 
 use std::sync::Arc;
 
@@ -64,7 +64,7 @@ pub(super) enum CheckoutResult {
 /// The requests lost because their pooled keep-alive connection was missing or broken.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ConnectionPoolLosses {
-    /// Lost requests as `(cause, count, expected count)`.
+    /// For each cause of loss: the number of requests lost in this run, and its statistical mean.
     pub(super) lost: Vec<(PodAndLossCause, u64, f64)>,
     pub(super) expected_attempts: f64,
 }
@@ -163,7 +163,7 @@ impl ConnectionPool {
     pub(super) fn has_broken_connection(&self, backends: &Backends) -> bool {
         self.open.iter().any(|open| !open.health(backends).answers_next_request())
     }
-    /// Whether any connection will still answer its next request.
+    /// Whether the pool has an open connection on which the next request would get a response.
     pub(super) fn has_live_connection(&self, backends: &Backends) -> bool {
         self.open.iter().any(|open| open.health(backends).answers_next_request())
     }
@@ -364,8 +364,9 @@ impl ConnectAttempts {
     }
 }
 
-/// Adds to `outcome` and `attempts` the expected lost requests and reconnection attempts of `count` pooled connections.
-/// `slot` is their state and pod, or `None` if they are missing. Each gets `requests_per_slot` requests on average.
+/// Adds to `outcome` and `attempts` the mean numbers of lost requests and reconnection attempts on `count` pooled
+/// connections. `slot` is their health and destination pod, or `None` if they are not open. Each connection gets
+/// `requests_per_slot` requests on average.
 fn add_expected_pool_losses(
     slot: Option<(ConnectionHealth, PodId)>,
     count: f64,
@@ -403,8 +404,8 @@ fn add_expected_pool_losses(
     }
 }
 
-/// Randomly assigns a cause of failure to each connection attempt that added no connection to the pool. `share` is the
-/// probability of such an attempt. Attempts that a draining pod answered and then closed get no cause.
+/// Randomly picks why each connection attempt that did not join the connection pool failed. `share` is the probability
+/// that an attempt does not join it. An attempt that a draining pod answered and then closed is not a failure.
 pub(super) fn assign_failure_causes(
     attempts: &ConnectAttempts,
     connect_odds: &ConnectOutcomes,

@@ -19,8 +19,9 @@ const TCP_SOURCE_PORT_COUNT: f64 = 14_116.0;
 /// Mean step through the usable source ports. The kernel starts each search 2 to 16 port numbers further on, which is 1
 /// to 8 usable ports. Source: `net/ipv4/inet_hashtables.c`, `__inet_hash_connect`, Linux 5.18.
 const MEAN_SOURCE_PORT_INCREMENT: f64 = 4.5;
-/// If a client reuses its source ports faster than this, connections are assumed to hit a stale conntrack entry at a
-/// constant rate instead of once per reuse. This limits the resulting simulation events to 32 at any request rate.
+/// If a client cycles through its source ports in fewer seconds than this, its connections are assumed to hit stale
+/// conntrack entries at a constant rate instead of once per cycle. This keeps the simulation events that start and stop
+/// those hits to at most 32 at any request rate.
 const MIN_SOURCE_PORT_CYCLE_SECS: f64 = 7.5;
 
 /// Maximum number of time ranges over which one client's stale conntrack entries are stored. Beyond it, neighbouring
@@ -216,7 +217,8 @@ impl ConntrackEntryBatch {
             return self.from <= now && now < self.to + SYN_SENT_TIMEOUT;
         }
         let age = |since: Time| now.secs_f64() - since.secs_f64();
-        // Allow 1 ns of slack, because the timers for the start and end of these periods are rounded to nanoseconds.
+        // Allow 1 ns of slack: the timers that mark when stale conntrack entries start and stop misrouting connections
+        // are rounded to nanoseconds.
         self.port_reuse_delays_secs().any(|delay| age(self.from) + 1e-9 >= delay && age(self.to) + 1e-9 < delay)
     }
     fn next_misrouting_start_or_end(&self, now: Time) -> Option<Time> {
@@ -280,7 +282,8 @@ mod tests {
                 .first()
                 .map_or(0.0, |(_, hit_fraction)| *hit_fraction)
         };
-        // From 40 s to 70 s, all 1267 conntrack entries exist, each on one of 14,116 source ports.
+        // 38 s at 10,000 attempts/s with 1 in 300 unanswered leave 1267 conntrack entries. From 40 s to 70 s all of
+        // them exist, each on one of 14,116 source ports.
         assert!((hit_fraction(40, 70) - 1_266.67 / 14_116.0).abs() < 1e-4, "{}", hit_fraction(40, 70));
         assert!((hit_fraction(120, 158) - 633.3 / 14_116.0).abs() < 1e-4);
         assert!(hit_fraction(158, 200) < 1e-9);

@@ -104,7 +104,8 @@ impl ClientGroup {
         self.downstream_losses.iter().map(|(_, share)| share).sum::<f64>().min(1.0)
     }
 
-    /// Samples how many successfully connected requests fail for each cause. Returns `(cause, count, expected count)`.
+    /// Samples how many of `count` successfully connected requests still fail. Returns each cause with the sampled
+    /// number of failures and its statistical mean.
     #[inline]
     pub(super) fn sample_post_connect_losses(
         &self,

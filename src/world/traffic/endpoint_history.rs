@@ -1,4 +1,5 @@
-//! When each pod was among a client's endpoints. Kept only while the optimization in `even_shares` is in use.
+//! When each pod was among a client's endpoints. Recorded only while thousands of healthy pods get equal shares of the
+//! requests (see `even_shares`).
 
 use std::collections::BTreeMap;
 

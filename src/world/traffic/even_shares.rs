@@ -20,8 +20,8 @@ use crate::world::messages::effects::Ctx;
 use crate::world::spec::Connections;
 use crate::world::store::Revision;
 
-/// Minimum number of endpoints from which a client stores one request fraction for all pods instead of one for each.
-/// Below it, the per-pod list is cheaper, mainly in memory.
+/// A client with at least this many equally weighted endpoints stores one request fraction for all of them. With fewer,
+/// storing a fraction per pod is cheaper, mainly in memory.
 const MIN_ENDPOINTS_FOR_EVEN_SPLIT: usize = 1000;
 
 impl InFlightRequestBatch {
@@ -49,8 +49,8 @@ fn has_many_equal_weight_endpoints(client: &Client, app: AppId, routing: &Routin
         && routing.node_endpoint_view(node, app).is_some_and(EndpointView::spreads_connections_evenly)
 }
 
-/// Lists each pod with its fraction of a group's requests, given the one fraction that each client sends to each of its
-/// endpoints. A pod is listed if `includes_period` accepts the period during which it was an endpoint.
+/// Returns each pod with its fraction of all clients' requests. `per_endpoint_fractions` has, for each client, the
+/// fraction that goes to each of its endpoints. `includes_period` selects pods by when they were endpoints.
 fn expand_to_per_pod_fractions(
     per_endpoint_fractions: &[f64],
     endpoint_sets: &[EndpointSet],
@@ -101,8 +101,9 @@ impl ClientGroup {
         );
     }
 
-    /// Applies a node's kube-proxy sync incrementally, if the optimization for thousands of healthy pods is in use.
-    /// Returns `false` if it is not, or must end. The caller must then recompute the group's connection outcomes.
+    /// Applies a node's kube-proxy sync without recomputing every pod's share of requests. This works only while
+    /// thousands of healthy pods get equal shares. Returns `false` otherwise, and the caller must then recompute the
+    /// group's connection outcomes.
     pub(super) fn sync_equal_pod_fractions_with_proxy(
         &mut self,
         node: NodeId,
@@ -136,7 +137,8 @@ impl ClientGroup {
         has_enough
     }
 
-    /// Whether the optimization for thousands of healthy pods is in use and remains valid after `pod` has changed.
+    /// Whether the clients store one equal request share for all their pods, and can still do so after `pod` changed.
+    /// They cannot if `pod` is an endpoint that no longer accepts connections.
     pub(super) fn pod_fractions_stay_equal(&self, pod: PodId, backends: &Backends) -> bool {
         let serves = |(client, endpoint_set): (&Client, &EndpointSet)| {
             !endpoint_set.contains(pod)
@@ -145,8 +147,8 @@ impl ClientGroup {
         !self.endpoint_sets.is_empty() && self.clients.iter().zip(&self.endpoint_sets).all(serves)
     }
 
-    /// Ends the optimization for thousands of healthy pods, and stores a request fraction for each pod again. Returns
-    /// whether the optimization was in use.
+    /// Goes back from storing one equal request share for all pods to storing a share for each pod. Returns `false` if
+    /// shares were already stored per pod.
     pub(super) fn use_per_pod_traffic_split(&mut self) -> bool {
         if self.endpoint_sets.is_empty() {
             return false;
@@ -163,7 +165,7 @@ impl ClientGroup {
         true
     }
 
-    /// Returns the current distribution of answered requests as an explicit per-pod list.
+    /// Returns each pod with the fraction of this client group's answered requests that it currently gets.
     pub(super) fn current_pod_request_fractions(&self) -> Vec<PodRequestFraction> {
         match &self.shares {
             RequestDistribution::PerPod(shares) => shares.to_vec(),
@@ -206,8 +208,8 @@ impl ClientGroup {
         EndpointPeriods(self.endpoint_sets.iter().map(|endpoint_set| endpoint_set.periods_of(pod).collect()).collect())
     }
 
-    /// Returns the pods that may have requests in flight, while the optimization for thousands of healthy pods is in
-    /// use.
+    /// Returns the pods that may have requests in flight. Empty unless the clients store one equal request share for
+    /// all pods, as they do for thousands of healthy ones.
     pub(super) fn equal_weight_pods_with_requests(&self) -> impl Iterator<Item = PodId> + '_ {
         let has_requests =
             |period: EndpointPeriod| self.in_flight_intervals.iter().any(|past| period.contains(past.requests.from));

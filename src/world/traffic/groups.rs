@@ -54,9 +54,11 @@ pub(super) struct ClientGroup {
     pub(super) interruption_count: u64,
     /// The current distribution of answered requests over pods.
     pub(super) shares: RequestDistribution,
-    /// The load balancer's target nodes, grouped by the pods that they forward to. `shares` refers to these groups.
+    /// The load balancer's target nodes, grouped by the pods that they forward to. Entries of the `shares` field name
+    /// one of these groups instead of a single node.
     pub(super) target_classes: Option<Arc<[ForwardingClassSnapshot]>>,
-    /// Each client's endpoints. Empty unless the optimization for thousands of healthy pods (`even_shares`) is in use.
+    /// Each client's current and recent endpoints. Filled only while thousands of healthy pods get equal shares of the
+    /// requests, so that no share is stored per pod (see `even_shares`).
     pub(super) endpoint_sets: Vec<EndpointSet>,
     /// Causes of failure after connecting, each with its fraction of the requests that reach a pod.
     pub(super) downstream_losses: Arc<[(PodAndLossCause, f64)]>,
@@ -68,7 +70,7 @@ pub(super) struct ClientGroup {
     /// Cached distribution of busy connections for unbounded pools, keyed by request rate, client count and CPU
     /// contention.
     cached_busy_distribution: Option<((Rate, usize, bool), Arc<BusyConnectionDistribution>)>,
-    /// Total requests sent over keep-alive connections, as `(count, expected count)`.
+    /// Total requests sent over keep-alive connections: the randomly sampled number, and its statistical mean.
     pub(super) keep_alive_sent: (u64, f64),
     /// Recent intervals whose requests are counted as answered but may still be in flight.
     pub(super) in_flight_intervals: VecDeque<InFlightRequestBatch>,
@@ -158,7 +160,8 @@ impl ClientGroup {
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
-        // Leaving the optimization for thousands of pods requires recomputing all clients, not only one node's.
+        // If one equal request share was stored for all pods, going back to a share per pod requires recomputing all
+        // clients, not only one node's.
         let changed_node = if self.use_per_pod_traffic_split() { None } else { changed_node };
         match changed_node {
             Some(node) => self.add_or_remove_client_on_node(node, backends, routing, ledger, ctx),
@@ -276,7 +279,7 @@ impl ClientGroup {
     pub(super) fn find_client(&self, location: ClientLocation) -> Result<usize, usize> {
         self.clients.binary_search_by_key(&location, |client| client.location)
     }
-    /// Recomputes what the client at index `client_index` contributes to the group's summed outcome probabilities.
+    /// Recomputes one client's probabilities of request success and loss, and updates their sum over the client group.
     pub(super) fn update_client_request_outcomes(&mut self, client_index: usize, backends: &Backends, ctx: &Ctx<'_>) {
         let client = &mut self.clients[client_index];
         let idempotent = ctx.spec.groups[self.id].idempotent;
@@ -332,7 +335,8 @@ impl ClientGroup {
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
-        // Only clients that run directly on a node depend on its power and its kube-proxy rules to exist.
+        // Only clients that run directly on a node, not in a pod, appear and disappear with the node's power and its
+        // kube-proxy rules.
         let ClientPlacement::Pool(pool) = ctx.spec.groups[self.id].place else { return };
         if backends.is_powered_in_pool(node, pool) && self.track_and_check_kube_proxy_sync(node, routing, ctx) {
             self.add_client(ClientLocation::Node(node), backends, ctx);

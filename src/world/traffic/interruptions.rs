@@ -24,7 +24,7 @@ use crate::world::tables::targets::LbTarget;
 /// Selects the in-flight requests that a failure affects, and says how long they stay in flight.
 #[derive(Clone, Copy)]
 struct InFlightSelection<'a> {
-    /// Returns which fraction of a batch's requests is affected.
+    /// Returns the fraction of a batch of in-flight requests that the failure affects.
     affected_fraction: &'a dyn Fn(&InFlightRequestBatch) -> f64,
     /// The time that a request takes to reach the pod.
     delay: Span,
@@ -222,7 +222,8 @@ impl ClientGroup {
         }
     }
 
-    /// Selects in-flight requests that take as long as those to `pod`.
+    /// Describes the in-flight requests that a failure affects. They are assumed to have the latency of requests to
+    /// `pod`.
     fn select_in_flight<'a>(
         &self,
         pod: PodId,
@@ -276,7 +277,7 @@ impl ClientGroup {
             };
             self.retry_or_count_as_lost((pod, loss), failed, ledger, ctx);
         }
-        // Record the past period in which a request could have been sent and then lost to this interruption.
+        // Record the time just before this failure as a period of risk: a request sent then could have been lost.
         let Some(earliest_send_time) = batches.iter().map(|batch| batch.from).min() else { return };
         let median = service_times.for_cpu_contention(batches.iter().any(|batch| batch.is_cpu_contended)).median();
         let from = earliest_send_time.max(now - age_at_stage(median));

@@ -54,7 +54,8 @@ impl ClientGroup {
         let (retries_left, is_cpu_contended) = (ctx.spec.groups[self.id].retries, backends.cpus_contended);
         let mut fresh = RequestBatch { from, to, retries_left, is_cpu_contended, ..RequestBatch::default() };
         if self.mode == RequestMode::PerRequest {
-            // Individually simulated requests are counted by their own events. Record only which pods get requests.
+            // Requests that are simulated one by one are counted when each completes. Here, record only which pods were
+            // getting requests.
             return self.record_answered_batch(fresh);
         }
         self.interval_count += 1;
@@ -232,8 +233,8 @@ impl ClientGroup {
                 is_resend: false,
                 ..batch
             };
-            // Merge these retries into a waiting batch with the same send times and retries left, whatever made it
-            // fail.
+            // If a batch of retries with the same send times and retries left is already waiting, add these to it, even
+            // if it failed for another reason.
             let can_merge = |batch: &&mut RequestBatch| {
                 (batch.from, batch.to, batch.retries_left, batch.is_resend)
                     == (again.from, again.to, again.retries_left, again.is_resend)
@@ -319,7 +320,8 @@ impl ClientGroup {
     }
 }
 
-/// Returns `(cause, 0, expected losses)` for each cause, summed over pods. Used when the sampled request count is zero.
+/// Handles a time interval in which no request happened to be sent. Returns each cause of loss, summed over pods, with
+/// 0 lost requests and the number that would be lost on average.
 fn expected_losses_by_cause(
     loss_probabilities: &[(PodAndLossCause, f64)],
     expected_requests: f64,

@@ -210,7 +210,7 @@ impl LbTargetRequestFilter {
     }
 }
 
-/// Returns over how many load balancer targets the requests in `share` were spread when the batch `interval` was sent.
+/// Returns how many load balancer targets carried the requests to one pod (`share`) in the batch `interval`.
 fn count_lb_targets_carrying(share: &PodRequestFraction, interval: &InFlightRequestBatch) -> u32 {
     match share.via {
         LbEntryTarget::Direct | LbEntryTarget::Node(_) => 1,

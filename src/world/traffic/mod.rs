@@ -139,7 +139,7 @@ pub enum TrafficEvent {
         /// Identifies one run of the pod's process. The event is ignored if that run has ended.
         process: u32,
     },
-    /// A process with a concurrency limit finishes one request, which frees a worker.
+    /// A pod's process finishes one request, which makes room for another under its concurrency limit.
     Frees {
         /// The pod whose process finishes a request.
         pod: PodId,
@@ -177,27 +177,30 @@ pub enum TrafficEvent {
     Answered {
         /// The client group (identical clients of one workload) that sent the request.
         group: GroupId,
-        /// The request's slot in its client group's table of unfinished requests.
+        /// The request's index in the list of unfinished requests that its group of clients keeps.
         call: u32,
-        /// Identifies one use of the table slot `call`. The event is ignored if the slot has been freed since.
+        /// Tells this request apart from later ones that reuse the index `call`. The event is ignored if the request is
+        /// no longer stored there.
         generation: u32,
     },
     /// An individually simulated request reaches the client's timeout.
     GivesUp {
         /// The client group (identical clients of one workload) that sent the request.
         group: GroupId,
-        /// The request's slot in its client group's table of unfinished requests.
+        /// The request's index in the list of unfinished requests that its group of clients keeps.
         call: u32,
-        /// Identifies one use of the table slot `call`. The event is ignored if the slot has been freed since.
+        /// Tells this request apart from later ones that reuse the index `call`. The event is ignored if the request is
+        /// no longer stored there.
         generation: u32,
     },
     /// A client retries an individually simulated request.
     Retries {
         /// The client group (identical clients of one workload) that sent the request.
         group: GroupId,
-        /// The request's slot in its client group's table of unfinished requests.
+        /// The request's index in the list of unfinished requests that its group of clients keeps.
         call: u32,
-        /// Identifies one use of the table slot `call`. The event is ignored if the slot has been freed since.
+        /// Tells this request apart from later ones that reuse the index `call`. The event is ignored if the request is
+        /// no longer stored there.
         generation: u32,
     },
 }
@@ -362,7 +365,8 @@ impl Traffic {
         changes: &mut ProxyRuleChanges,
         ctx: &mut Ctx<'_>,
     ) {
-        // A node's first kube-proxy sync adds a client, which changes the request rate of the clients on all nodes.
+        // A client on a node starts sending after the node's first kube-proxy sync. It takes a share of the total
+        // request rate, so that sync affects the clients on all nodes.
         self.count_requests_before_node_change((from != Revision(0)).then_some(node), &changes.groups, ctx);
         if self.routing_tables.update_proxy_rules(node, changes, from, to, ctx) {
             let mut draw = ctx.draw(Purpose::ProxySync, self.backends.node_name(node).part(1), to.0);
@@ -402,7 +406,8 @@ impl Traffic {
     fn is_cpu_contended(&self) -> bool {
         self.backends.cpus_contended
     }
-    /// For tests: disables the optimization for workloads with thousands of pods. Results must be the same without it.
+    /// For tests: always stores a request share per pod, even if thousands of pods have equal shares. Results must not
+    /// change.
     #[cfg(test)]
     pub fn lists_crowds(&mut self, ctx: &mut Ctx<'_>) {
         self.backends.forces_per_pod_shares = true;
@@ -427,7 +432,7 @@ impl Traffic {
         self.backends.cpus_contended = is_contended;
         groups.iter().for_each(|id| self.groups[*id].update_unbounded_connection_pools(&self.backends, ctx));
     }
-    /// Moves ingress controller pod `front` to EndpointSlice revision `to`.
+    /// Updates the routes of the ingress controller pod `front` to the EndpointSlices at revision `to`.
     pub fn routes_changed(&mut self, front: PodId, to: Revision, ctx: &mut Ctx<'_>) {
         let groups = self.routing_tables.client_groups_through(front);
         self.count_requests_until_now(&groups, ctx);

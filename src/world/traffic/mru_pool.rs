@@ -23,9 +23,11 @@ use crate::world::messages::fact::LossCause;
 
 /// Maximum number of missing connections that are opened one at a time. Any further ones are opened in bulk.
 const MAX_CONNECTIONS_OPENED_ONE_BY_ONE: u64 = 256;
-/// New pooled connections are sampled in at most this many batches, which interleaves their pods in the pool.
+/// Many new connections are assigned to pods in up to this many rounds. With one round, each pod's connections would be
+/// adjacent in the pool's order of last use.
 const MAX_NEW_CONNECTION_BATCHES: u64 = 32;
-/// Maximum number of connection groups that a pool keeps in order of use. Older ones are merged by destination.
+/// Maximum number of entries (connections that share a route to a pod) that a connection pool keeps in order of last
+/// use. Older entries with the same destination are merged.
 const MAX_RECENCY_ORDERED_CONNECTION_GROUPS: usize = 256;
 
 impl ConnectionPool {
@@ -114,7 +116,8 @@ impl ConnectionPool {
         let first = outcome.lost.len();
         assign_failure_causes(&tries, connect_odds, 1.0 - stays_open, draw, outcome);
         if !had_no_connection {
-            // A request whose new connection is black-holed is not lost. It waits for an open one to become idle.
+            // If the client has an open connection, a request whose new connection gets no response is not lost. It
+            // waits for the open one to become idle.
             let tried = outcome.lost.split_off(first);
             outcome.lost.extend(tried.into_iter().filter(|((_, loss), ..)| *loss != LossCause::BlackHole));
         }

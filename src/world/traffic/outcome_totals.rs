@@ -73,7 +73,7 @@ impl ClientOutcomeTotals {
         }
     }
 
-    /// Whether sending requests can change no client's state, such as its connection pool.
+    /// Whether further requests would leave every client unchanged, including its connection pool.
     pub(super) fn requests_change_no_client_state(&self) -> bool {
         self.changing_clients.is_empty() && self.refilling_clients.is_empty()
     }

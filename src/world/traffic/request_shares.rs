@@ -26,7 +26,8 @@ impl PodRequestFraction {
 pub(super) enum RequestDistribution {
     /// An explicit fraction of the requests for each pod.
     PerPod(Arc<[PodRequestFraction]>),
-    /// Equal shares: for each client, the fraction of the group's requests that it sends to each of its endpoints.
+    /// Each client spreads its requests evenly over its endpoints. Holds one value per client: the fraction of all
+    /// clients' requests that it sends to each endpoint.
     Even(Arc<[f64]>),
 }
 
@@ -80,7 +81,8 @@ impl PackedPodRequestFraction {
     }
 }
 
-/// Counts how many of a group's clients send each exact fraction of their requests to each pod.
+/// Counts the clients that send the same fraction of their requests to the same pod, such as "40 clients each send a
+/// third to pod A".
 #[derive(Clone, Debug, Default)]
 pub(super) struct PodRequestFractionCounts {
     share_counts: Vec<(PackedPodRequestFraction, u32)>,

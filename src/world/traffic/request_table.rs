@@ -1,4 +1,5 @@
-//! The table of a client group's individually simulated requests. Events refer to a request by its slot in the table.
+//! Storage for the unfinished requests of clients whose requests are simulated one by one. Events refer to a request by
+//! its index.
 
 use super::client::ClientLocation;
 use super::connect_outcomes::ConnectionPath;

@@ -19,7 +19,7 @@ pub(super) struct RoutingTables {
     pods: PodsByApp,
     /// The routing table of each router pod (such as an ingress controller) for each backend workload.
     routes: BTreeMap<(PodId, AppId), EndpointView>,
-    /// The client groups that use each entry of `routes`.
+    /// For each (ingress controller pod, backend workload) pair, the client groups whose requests take that route.
     groups_by_route: BTreeMap<(PodId, AppId), Vec<GroupId>>,
     /// The EndpointSlice revision that each ingress controller pod has applied to its routes.
     ingress_revisions: BTreeMap<PodId, Revision>,

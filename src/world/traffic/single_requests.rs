@@ -35,7 +35,8 @@ struct RequestRoute {
     pod: PodId,
 }
 
-/// Identifies a request by its client group, its slot in that group's `SingleRequests`, and the slot's generation.
+/// Identifies an unfinished request by its client group, its index in that group's `SingleRequests`, and a counter that
+/// tells it apart from later requests that reuse the index.
 pub(super) type SingleRequestId = (GroupId, u32, u32);
 
 #[derive(Clone, Debug, Default)]
@@ -162,7 +163,8 @@ impl ClientGroup {
         }
     }
 
-    /// Returns the new connections per second per client. Keep-alive connections are rare enough to count as zero.
+    /// Returns how many connections each client opens per second. Clients that reuse connections open so few that this
+    /// returns zero for them.
     fn connects_per_client_per_sec(&self, ctx: &Ctx<'_>) -> f64 {
         match ctx.spec.groups[self.id].connections {
             Connections::New => self.arrival_process.rate.as_f64() / self.clients.len() as f64,
@@ -317,7 +319,8 @@ impl ClientGroup {
         self.attempt_request(call.sequence_number, call.retries_left, backends, queues, ledger, ctx);
     }
 
-    /// Fails a request after it was sent. `attempt_request` has not added such a loss to the expected losses.
+    /// Fails a request that was already sent. If it has no retries left, also adds 1 to `expected_lost`, the
+    /// statistical mean of lost requests, because `attempt_request` could not foresee this loss.
     fn on_attempt_interrupted(
         &mut self,
         risk: PodAndLossCause,
@@ -364,8 +367,8 @@ impl ClientGroup {
         ctx.note(Fact::RequestsLost { group: self.id, pod, loss, count: 1, since: request.started_at });
     }
 
-    /// Applies a pod's shutdown or failure to its individually simulated requests. Each request that is lost is also
-    /// added to the expected number of lost requests.
+    /// Applies a pod's shutdown or failure to the requests to it that are simulated one by one. Each lost request also
+    /// adds 1 to `expected_lost`, the statistical mean of lost requests.
     pub(super) fn interrupt_single_requests_to(
         &mut self,
         pod: PodId,
@@ -457,7 +460,8 @@ impl ClientGroup {
     }
 }
 
-/// A single request's chance of hitting a stale conntrack entry is the mean chance over this time after it is sent.
+/// To find one request's chance of hitting a stale conntrack entry, that chance is averaged over this long after the
+/// request is sent.
 const CONNTRACK_AVERAGING_WINDOW: Span = Span::millis(10);
 
 fn within_retry_budget(budget: Option<Ratio>, retried: u64, sent: u64) -> bool {

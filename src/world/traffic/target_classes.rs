@@ -50,7 +50,8 @@ pub(super) enum LbEntryTarget {
     Direct,
     /// A single load balancer target node. Used for keep-alive connections, which stay on one node.
     Node(NodeId),
-    /// A group of load balancer target nodes that forward to the same pods. Each node gets an equal part.
+    /// A group of load balancer target nodes that forward to the same pods. Each node gets an equal share of the
+    /// requests.
     Class(ClassId),
 }
 
@@ -92,8 +93,8 @@ pub(super) struct LbForwardingHistory {
 }
 
 impl LbForwardingHistory {
-    /// Returns the id of the group of alike-forwarding target nodes that this node was in at time `sent`. `None` if it
-    /// was not a target then, or if the requests sent then have been interrupted already.
+    /// Returns the id shared by the load balancer target nodes that forwarded to the same pods as this one at time
+    /// `sent`. `None` if the node was not a target then, or if the requests sent then have been interrupted already.
     pub(super) fn forwarding_class_at(&self, sent: Time) -> Option<ClassId> {
         let next_move = self.class_changes.iter().take_while(|change| change.at > sent).last();
         next_move
@@ -126,7 +127,7 @@ impl BalancerTargets {
         self.targets.iter().filter_map(pod).take(self.targets.len() - nodes)
     }
 
-    /// The non-empty classes of load balancer target nodes that forward connections in the same way.
+    /// The load balancer's target nodes, grouped by the pods that they forward to. Empty groups are left out.
     pub(super) fn lb_forwarding_classes(&self) -> impl Iterator<Item = (ClassId, &LbForwardingClass)> {
         self.classes.entries().filter(|(_, class)| class.node_count > 0)
     }
@@ -137,8 +138,8 @@ impl BalancerTargets {
         self.nodes.get(node)?.class
     }
 
-    /// Applies the change `splice` to the load balancer's targets, which resulted in the list `targets`. The caller
-    /// must then call `classify_node_target` for each added node.
+    /// Updates this copy of the load balancer's target list. `splice` says which entries were replaced, and `targets`
+    /// is the new list. The caller must then call `classify_node_target` for each added node.
     pub(super) fn splice_targets(&mut self, splice: &TargetListChange, targets: &[LbTarget], now: Time) {
         let added = splice.added_targets(targets).iter().copied();
         for target in Vec::from_iter(self.targets.splice(splice.removed.clone(), added)) {
@@ -148,7 +149,7 @@ impl BalancerTargets {
         }
     }
 
-    /// Puts an active node target into the class of targets that forward connections as `forwarding` describes.
+    /// Records where a load balancer target node forwards connections, and groups it with the nodes that do the same.
     pub(super) fn classify_node_target(&mut self, node: NodeId, forwarding: LbNodeForwarding, now: Time) {
         let known = self.lb_forwarding_classes().find(|(_, class)| class.forwarding == forwarding).map(|(id, _)| id);
         let id = known.unwrap_or_else(|| {
@@ -180,7 +181,8 @@ impl BalancerTargets {
         self.nodes.entry(node, LbTargetNodeState::default()).last_interrupted_at = now;
     }
 
-    /// Returns how the node has forwarded load balancer traffic while any request now in flight may have been sent.
+    /// Returns the recent changes in where a load balancer target node forwards connections. They reach back as far as
+    /// a request that is still in flight at `now` may have been sent.
     pub(super) fn forwarding_history(&self, node: NodeId, now: Time) -> LbForwardingHistory {
         let recent = self.class_changes.iter().rev().take_while(|change| change.at + self.max_time_in_flight > now);
         let moves = recent.filter(|change| change.node == node).copied().collect();

@@ -181,7 +181,8 @@ impl Shell<'_> {
         }
     }
 
-    /// Whether the shell may end. On a terminal, the first attempt with unsaved commands only warns.
+    /// Returns whether the interactive shell may exit. If a user at a terminal has unsaved commands, the first call
+    /// prints a warning and returns false.
     fn confirm_exit_if_unsaved(&mut self) -> Result<bool, Failure> {
         let runbook = self.session.runbook();
         let is_unsaved = std::mem::replace(&mut self.last_saved_runbook, runbook) != self.last_saved_runbook
@@ -293,7 +294,7 @@ impl Shell<'_> {
             .map_err(|error| single_run_error_to_failure(&error, self.options.seed))
     }
 
-    /// The words of the `rollproof run` command that repeats the saved session.
+    /// Returns the `rollproof run` command that repeats the saved shell session, split into arguments.
     fn reproduce_command_line(&self) -> Vec<String> {
         let options =
             ["--runbook".to_owned(), self.runbook_display_name(), "--seed".to_owned(), self.options.seed.to_string()];

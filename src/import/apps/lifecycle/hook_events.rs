@@ -41,8 +41,8 @@ impl<'a> PreStopHookEvents<'a> {
 
     /// Returns the latest Event that shows the preStop hook of `container` failing.
     ///
-    /// A working hook also fails when its pod is deleted with a short grace period. Failures are therefore ignored if
-    /// the hook succeeded for most pods, and at least once after the last failure.
+    /// A working hook also fails when its pod is deleted with a short grace period. So this returns `None` if the hook
+    /// succeeded more often than it failed, and succeeded at least once after the last failure.
     pub(crate) fn latest_pre_stop_failure_event(
         &self,
         app: &App<'_>,

@@ -33,7 +33,7 @@ const SINGLE_REQUEST_HOOK_EFFECT: PreStopEffect =
 pub(crate) const SHELLS: [&str; 5] = ["sh", "bash", "ash", "dash", "zsh"];
 /// Commands that only run their arguments as another command.
 const SHELL_WRAPPER_COMMANDS: [&str; 8] = ["exec", "command", "env", "busybox", "nohup", "sudo", "time", "{"];
-/// Shell keywords that introduce a command which may run any number of times.
+/// Shell keywords that precede a command in a conditional or a loop, so that the command may not run exactly once.
 const SHELL_CONTROL_KEYWORDS: [&str; 8] = ["if", "then", "else", "elif", "while", "until", "do", "!"];
 const INSTANTLY_RETURNING_COMMANDS: [&str; 13] =
     ["echo", "printf", "touch", "rm", "true", ":", "set", "cd", "exit", "wait", "fi", "done", "}"];

@@ -7,10 +7,10 @@ use crate::import::output::gaps::Gap;
 use crate::import::output::tables::toml_seconds;
 use crate::import::syntax::tree::{Location, YamlRef};
 
-/// How many seconds a pod may take to become Ready, beyond what its probes allow, and still count as a start-up sample;
-/// an estimate. A slower pod is assumed to have recovered from a failure.
+/// Live pods that took longer than this many seconds to become Ready, on top of their probes' delays, are ignored when
+/// estimating start-up time. Such a pod probably recovered from a failure. An estimate.
 const MAX_START_UP_SAMPLE_SECONDS: u64 = 600;
-/// The default of a scenario's `start_up`; an estimate for a small web server.
+/// The container start-up time to assume if it is unknown, as TOML; an estimate for a small web server.
 const ASSUMED_START_UP_TIME_TOML: &str = "{ uniform = [\"500ms\", \"2s\"] }";
 
 /// The delay, period and thresholds of a container's readiness, liveness or startup probe.
@@ -89,8 +89,8 @@ pub(crate) fn import_probe_settings(app: &mut App<'_>) {
     let killing_probe = if startup.is_some() { "startup" } else { "liveness" };
     for (key, probe) in [("readiness", readiness), ("liveness", liveness), ("startup", startup)] {
         let Some(probe) = probe else { continue };
-        // The live pods were not restarted while starting. If the simulated probe would restart a container that starts
-        // as slowly as they did, raise the probe's initial delay.
+        // If the simulated startup or liveness probe would kill a container that starts as slowly as the live pods did,
+        // raise its initial delay: the real probe let those pods start.
         match measured.filter(|start_up| key == killing_probe && start_up.max_seconds > probe.seconds_until_failure()) {
             Some(start_up) => app.table.add_assumed(
                 key,
@@ -158,16 +158,17 @@ fn estimate_start_up_from_pods(
     samples.retain(|(time, _)| *time <= MAX_START_UP_SAMPLE_SECONDS + allowed);
     samples.dyn_sort();
     let (time, location) = *samples.get(samples.len() / 2)?;
-    // Upper bound on the start-up time: the time until Ready, minus the probe periods of the extra required successes.
-    // Use at least 1 s, because timestamps have whole seconds.
+    // The container was serving by the first of the `successThreshold` probes that made it Ready, which gives the upper
+    // bound on its start-up time. Use at least 1 s, because timestamps have whole seconds.
     let max_seconds = time.saturating_sub(probe.period_seconds * (probe.success_threshold - 1)).max(1);
     let previous_probe_time = max_seconds.saturating_sub(probe.period_seconds);
-    // If the first probe passed, the container may have been serving at any earlier time, so the lower bound is 0.
+    // The lower bound on the start-up time is the time of the last failed probe, or 0 if the first probe passed.
     let min_seconds = if previous_probe_time < probe.initial_delay_seconds { 0 } else { previous_probe_time };
     Some(StartUpTimeBounds { min_seconds, max_seconds, location })
 }
 
-/// Whether the pod comes from an earlier template that had no readiness or startup probe.
+/// Whether a live pod has neither a readiness nor a startup probe, for example because it predates their addition to
+/// the pod template.
 fn pod_lacks_readiness_and_startup_probes(pod: &Object<'_>) -> bool {
     let mut containers = pod.yaml.items_at("spec.containers").chain(pod.yaml.items_at("spec.initContainers"));
     pod.is_exported_from_cluster()

@@ -21,8 +21,8 @@ pub(crate) fn import_known_shutdown_settings<'a>(
         return false;
     };
     let location = app.containers().next().unwrap_or(app.pod_spec).location();
-    // Whether the input lacks the contents of all required ConfigMaps. Optional ones, such as AKS's coredns-custom,
-    // only extend the configuration.
+    // Whether the input has no data for any non-optional ConfigMap that the pod mounts. Optional ones, such as AKS's
+    // coredns-custom, are ignored because they only extend the configuration.
     let lacks_config = || {
         let required = app.pod_spec.items_at("volumes").filter(|volume| !volume.is_true_at("configMap.optional"));
         required

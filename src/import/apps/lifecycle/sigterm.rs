@@ -61,7 +61,8 @@ struct ContainerProcess<'a> {
     is_pid_1: bool,
 }
 
-/// Sets `on_sigterm` to the SIGTERM reaction that drops the most requests, among the serving containers.
+/// Infers how each of `serving_containers` reacts to SIGTERM, and sets the workload's `on_sigterm` to the reaction that
+/// drops the most requests.
 pub(crate) fn import_sigterm_reaction(app: &mut App<'_>, serving_containers: &[YamlRef<'_>]) {
     let is_pid_1 = !app.pod_spec.is_true_at("shareProcessNamespace") && !app.pod_spec.is_true_at("hostPID");
     let of_container = |container: &YamlRef<'_>| {
@@ -148,8 +149,8 @@ impl ContainerProcess<'_> {
     fn shell_sigterm_reaction(self, shell: &str, arguments: &[&str]) -> AssumedSigtermReaction {
         let takes_script = |flag: &&str| flag.starts_with('-') && !flag.starts_with("--") && flag.contains('c');
         let script = arguments.iter().skip_while(|word| !takes_script(word)).find(|word| !word.starts_with('-'));
-        // Normalize the script so that it can be split at semicolons. The one in nginx's quoted `daemon off;` ends no
-        // command.
+        // Normalize the script so that it can be split into commands at semicolons. Remove the semicolon from nginx's
+        // `daemon off;` argument, because it does not end a command.
         let Some(script) =
             script.map(|it| it.replace("\\\n", " ").replace("&&", ";").replace(">&", ">").replace("off;", "off"))
         else {

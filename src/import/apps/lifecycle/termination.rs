@@ -69,9 +69,8 @@ pub(crate) fn import_pod_termination<'a>(
     warnings
 }
 
-/// Returns the containers that listen on one of the Services' target ports or, if none declares one, all regular
-/// containers. Native sidecars stop later, and a mesh proxy has its own `sidecar` key, so neither kind of container is
-/// returned.
+/// Returns the containers that declare one of the Service target `ports`, or all regular containers if none does.
+/// Excludes native sidecars, which stop later, and service mesh proxies, which are simulated separately.
 pub(crate) fn serving_containers<'a>(app: &App<'a>, ports: &[&str]) -> Vec<YamlRef<'a>> {
     let mut containers = app.pod_spec.items_at("containers").collect_vec();
     if !containers.iter().all(is_mesh_proxy) {

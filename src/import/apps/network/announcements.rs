@@ -95,8 +95,8 @@ fn l2_policy_selects_service(announcer: &L2Announcer, policy: &Object<'_>, servi
         && field(&announcer.service_selector_path).is_none_or(|at| Selector::from_label_selector(at).fits(&labels))
 }
 
-/// Sets `l2_speaker` to the workload that announces Service addresses, and adds the settings that depend on its image
-/// version.
+/// Sets `l2_speaker` to `speaker`, the workload that announces LoadBalancer addresses on layer 2 (such as MetalLB's
+/// speaker). Also sets the `l2_announcement` flags that depend on its image version.
 fn add_l2_speaker_settings(table: &mut ScenarioTable, announcer: &L2Announcer, speaker: &App<'_>) {
     table.add_from_input("l2_speaker", toml_string(&speaker.name), speaker.object.yaml.location());
     let Some((version, location)) = speaker.containers().find_map(image_version) else { return };

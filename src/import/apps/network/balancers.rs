@@ -1,6 +1,7 @@
-//! External load balancers: the preset that a Service or route asks for, and the settings that override the preset.
+//! Chooses the built-in load balancer model (preset), such as `nlb`, for a Service or route, and reads the settings
+//! that override the model's defaults.
 //!
-//! A load balancer that the input does not identify gets the `generic` preset, which adds no failure of its own.
+//! An unidentified load balancer gets the `generic` model, which does not itself cause requests to fail.
 
 use super::clouds::Cloud;
 use super::services::Service;
@@ -164,7 +165,8 @@ impl LoadBalancer {
         self
     }
 
-    /// The NLB of a Gateway. A ClusterIP Service has no node port, so it can only work with pod targets.
+    /// The AWS NLB that serves a Gateway's route. It targets pod IPs if the backend is a ClusterIP Service, which has
+    /// no node port, and nodes otherwise.
     pub(crate) fn gateway_nlb(route: &Object<'_>, backend: &Service<'_>) -> LoadBalancer {
         let (location, to_pods) = (route.yaml.location(), backend.service_type() == "ClusterIP");
         let (preset, targets) =

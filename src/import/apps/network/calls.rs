@@ -78,8 +78,8 @@ fn env_and_args<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> Vec<(&'a str, &'
     all
 }
 
-/// Whether `text` uses the Service's name as a host: with one of its ports, in a URL, with its namespace, or as the
-/// whole value of a variable with a name such as `DB_HOST`. A bare `redis` elsewhere may only be a cache type.
+/// Whether `text` uses the Service's name as a hostname: with one of its ports, in a URL, with its namespace, or as the
+/// whole value of a variable such as `DB_HOST`. The name alone, as in `CACHE_TYPE=redis`, does not count.
 fn refers_to_service(env_var_name: &str, text: &str, namespace: &str, service: &Service<'_>) -> bool {
     let (name, own) = (service.object.name, service.object.namespace);
     let part = |c: char| c.is_ascii_alphanumeric() || c == '-';
@@ -121,7 +121,8 @@ fn callee_addressing(text: &str, service: &Service<'_>) -> CalleeAddressing {
         let is_only_port = !text.contains(':') && service.object.yaml.items_at("spec.ports").count() == 1;
         is_named && (is_only_port || port.text_at("port").is_some_and(|number| text.contains(&format!(":{number}"))))
     };
-    // With a `dns+` or `dnssrv` prefix, Thanos, Loki and Mimir watch the addresses themselves instead of through gRPC.
+    // For an address with a `dns+` or `dnssrv` prefix, Thanos, Loki and Mimir re-resolve the pod IPs themselves instead
+    // of relying on gRPC's cached DNS results.
     let has_own_discovery = text.contains("dns+") || text.contains("dnssrv");
     let uses_grpc = text.contains(&format!("dns:///{}", service.object.name))
         || !has_own_discovery && service.object.yaml.items_at("spec.ports").any(is_grpc);

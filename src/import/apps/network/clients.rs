@@ -20,8 +20,8 @@ use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::output::tables::{ScenarioTable, Sourced, toml_string};
 use crate::import::profiles::ProductProfiles;
 
-/// The assumed requests per second of a group of simulated clients. The rate does not change the length of the periods
-/// in which requests are dropped.
+/// The assumed requests per second of a group of simulated clients. The rate affects how many requests fail, but not
+/// how long an outage lasts.
 pub(crate) const ASSUMED_CLIENT_RPS: u32 = 10;
 
 pub(crate) struct ClientImportContext<'c, 'a> {
@@ -108,8 +108,8 @@ pub(crate) fn import_clients_and_balancers<'a>(
     let served = pairs()
         .filter(|(service, index)| client_exemptions::reason_for_no_clients(&apps[*index], service).is_none())
         .collect_vec();
-    // Add simulated clients in order of Service type. A NodePort Service counts only if the workload has no external
-    // clients yet, and a ClusterIP Service only if it has no clients at all.
+    // Process the most exposed Services first. Add simulated clients to a NodePort Service only if its workload has no
+    // external clients yet, and to a ClusterIP Service only if its workload has no clients at all.
     for service_type in ["LoadBalancer", "NodePort", "ClusterIP"] {
         for &(service, index) in served.iter().filter(|(service, _)| service.service_type() == service_type) {
             let own = &mut entries[index];

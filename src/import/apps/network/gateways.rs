@@ -16,7 +16,7 @@ use crate::import::syntax::parse;
 use crate::import::syntax::tree::{Document, YamlNode, YamlRef, YamlValue};
 
 const GATEWAY_API_GROUP: &str = "gateway.networking.k8s.io";
-/// The kinds that a Gateway controller creates only if the Gateway's parameters configure them.
+/// The kinds that a Gateway controller creates for a Gateway's proxies only when it is explicitly configured to.
 const KINDS_GENERATED_ONLY_IF_CONFIGURED: [&str; 2] = ["PodDisruptionBudget", "HorizontalPodAutoscaler"];
 
 /// A Gateway API Gateway, with its class and controller as far as they are known.
@@ -156,8 +156,8 @@ pub(crate) fn generate_gateway_proxy_objects(objects: &[Object<'_>], profiles: &
     let (mut seen, mut documents) = (BTreeSet::new(), Vec::new());
     for gateway in parents.filter(|gateway| seen.insert((gateway.object.namespace, gateway.object.name))) {
         let (Some((profile, controller)), at) = (gateway.controller, gateway.object.yaml) else { continue };
-        // Generate no proxies for a Gateway from a live cluster, whose proxies may differ from the defaults. A Gateway
-        // with a `Hostname` address uses an existing proxy, so it gets none either.
+        // Generate proxy manifests only for a Gateway that is not deployed yet: a live one's proxies may differ from
+        // the defaults. Also skip a Gateway with a `Hostname` address, which points to an existing proxy.
         let gets_new_proxies = at.get("metadata.uid").is_none()
             && at.items_at("spec.addresses").all(|address| address.text_at("type") != Some("Hostname"));
         if !gets_new_proxies || routers.find_gateway_proxy(&gateway).is_some() {

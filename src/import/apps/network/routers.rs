@@ -131,8 +131,8 @@ impl<'r, 'a> ProxyWorkloads<'r, 'a> {
                 && app.pod_label(GATEWAY_CLASS_LABEL).is_none_or(|class| class == gateway.class_name)
                 && gateway.controller.is_some_and(|(it, _)| it.has_network_rule_for(app, |rule| rule.router.is_some()))
         };
-        // Whether the Gateway's class or controller name contains the proxy's keyword. Istio and Envoy Gateway are
-        // excluded, because they create a proxy for each Gateway.
+        // Whether the Gateway's class or controller name mentions this proxy product, such as `nginx`, so that the
+        // proxy probably serves it. Istio and Envoy Gateway are excluded, because they create a proxy for each Gateway.
         let is_shared_by_name = |router: &&ProxyWorkload| {
             let (class, names) = (router.product.class_keyword, [Some(gateway.class_name), gateway.controller_name()]);
             gateway.data_plane() != Some(DataPlane::Deployment)
@@ -163,8 +163,8 @@ fn gateway_name<'a>(app: &App<'a>) -> Option<&'a str> {
 /// not an ingress controller.
 fn detect_proxy_product(app: &App<'_>) -> Option<&'static KnownProxyProduct> {
     let name = app.object.name;
-    // Rule out control planes and helper workloads. A proxy that was created for a Gateway is never a helper, although
-    // its name may contain a keyword such as `default`.
+    // Skip a proxy's control plane and auxiliary workloads, such as ingress-nginx's default backend. Do not apply the
+    // name check to a proxy that was created for a Gateway, because a Gateway may be named `default`.
     if client_exemptions::is_proxy_control_plane(app)
         || gateway_name(app).is_none() && NON_PROXY_NAME_KEYWORDS.iter().any(|word| name.contains(word))
     {

@@ -25,8 +25,8 @@ const APPLICATION_PORT_NAME_SUFFIXES: [&str; 3] = ["-api", "-ui", "-web"];
 /// Endings of the names of Services that only monitoring systems connect to.
 const MONITORING_SERVICE_NAME_SUFFIXES: [&str; 3] = ["-metrics", "-metrics-service", "-exporter"];
 
-/// The kind of client that connects to a Service port. If a Service's ports differ, the Service as a whole gets the
-/// variant that is declared first.
+/// The kind of client that connects to a Service port. A Service with several kinds of port is classified by the one
+/// that comes first in this enum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum PortPurpose {
     Clients,
@@ -61,7 +61,8 @@ impl<'a> Service<'a> {
     }
 }
 
-/// Resolves each Service with a selector to workloads. `by_role` covers those that select leader or follower pods.
+/// Finds the workloads that each Service selects. `by_role` gives the workload indices for Services that select pods by
+/// a leader or follower label, which pod templates lack.
 pub(crate) fn resolve_services<'a>(
     objects: &[Object<'a>],
     apps: &mut [App<'_>],

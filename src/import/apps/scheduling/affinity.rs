@@ -1,7 +1,7 @@
-//! Rules between pods: required pod affinity and anti-affinity, topology spread constraints and shared host ports.
+//! Imports required pod affinity and anti-affinity, topology spread constraints and shared host ports.
 //!
-//! Label selectors are resolved to the workloads that they match. A rule that the `spread` shorthand expresses exactly
-//! is written that way. Preferred rules are approximated by the scheduler's default spreading.
+//! Label selectors are resolved to the workloads that they match. Simple spreading over hosts or zones is written as
+//! the scenario key `spread`. Preferred rules are approximated by the scheduler's default spreading.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,7 +29,8 @@ struct TopologyTerm<'a> {
     /// Indices of the workloads whose pods the term's label selector matches.
     matched_workloads: Vec<usize>,
     topology_key: &'a str,
-    /// The original topology key, if it was replaced because the input does not show which nodes have that label.
+    /// The manifest's `topologyKey`, if `topology_key` is a substitute because the input does not show which nodes have
+    /// the original label.
     replaced_topology_key: Option<&'a str>,
 }
 
@@ -111,8 +112,8 @@ impl<'a> AffinityResolver<'_, 'a> {
         table
     }
 
-    /// Returns a gap (unsimulated input) if the input has no Node labels and the real cluster may have fewer topology
-    /// domains for this term than the assumed nodes provide.
+    /// Reports an affinity term or spread constraint as not simulated if the input has no Node labels, and the real
+    /// cluster may have fewer topology domains (such as zones) for it than the simulated cluster.
     fn report_unknown_topology_domains(&self, app: &App<'a>, term: &TopologyTerm<'a>) -> Option<Gap> {
         let is_alone =
             app.replicas.value < 2 && term.matched_workloads.iter().all(|index| self.apps[*index].name == app.name);
@@ -174,8 +175,8 @@ impl<'a> AffinityResolver<'_, 'a> {
             None if names.is_empty() => names.extend([app.object.namespace]),
             None => {}
         }
-        // Whether `other` has the same value for a label. Controllers add the two revision hash labels, so only pods of
-        // the same workload share those.
+        // Whether the pods of `other` have the same value for the label `key` as those of `app`. Controllers add the
+        // two revision hash labels at run time, so those match only within one workload.
         let shares_label = |other: &App<'a>, key: &str| match key {
             "pod-template-hash" | "controller-revision-hash" => Some(other.name == app.name),
             _ => app.pod_label(key).map(|own| other.pod_label(key) == Some(own)),

@@ -51,8 +51,8 @@ pub(crate) fn add_initial_pods(app: &mut App<'_>, inventory: &NodeInventory, has
     let wanted = app.replicas.value as usize;
     let is_live = app.object.yaml.get("status.observedGeneration").is_some();
     let mut pods = app.pods.iter().map(|pod| initial_pod_from_live_pod(pod, inventory)).collect_vec();
-    // A live workload may lack pods because their creation failed. Such pods must not count as healthy for its
-    // PodDisruptionBudget.
+    // If a live workload has fewer pods than replicas, their creation may have failed. In that case the missing pods
+    // must not count as healthy for its PodDisruptionBudget.
     let creation_failed = is_live && !has_quota && !all_replicas_available(app);
     let missing =
         InitialPod { node: None, state: if creation_failed { PodState::NotStarting } else { PodState::Ready } };
@@ -82,8 +82,8 @@ pub(crate) fn add_initial_pods(app: &mut App<'_>, inventory: &NodeInventory, has
     }
 }
 
-/// Whether the Deployment's status shows all its replicas as available, so that a higher `spec.replicas` must be a
-/// later change. Source: kubernetes `pkg/controller/deployment/sync.go`, `calculateStatus`.
+/// Whether the workload is a Deployment whose `status` shows all its replicas as available.
+/// Source: kubernetes `pkg/controller/deployment/sync.go`, `calculateStatus`.
 fn all_replicas_available(app: &App<'_>) -> bool {
     let count = |field| app.object.yaml.field("status")?.u64_at(field);
     app.object.kind_name == "Deployment"

@@ -9,7 +9,7 @@ use crate::import::output::tables::Sourced;
 /// The number of zones assumed for a node pool; an estimate for a regional cluster. Also the minimum node count when a
 /// pool's size is estimated.
 pub(crate) const ASSUMED_POOL_ZONE_COUNT: u32 = 3;
-/// The most nodes that resource requests alone give a pool of unknown size: twice what Kubernetes supports.
+/// The cap on a pool's node count when it is estimated from pod requests: twice Kubernetes' limit of 5,000 nodes.
 const MAX_ESTIMATED_POOL_SIZE: u64 = 10_000;
 /// The scenario comment that marks a node size as estimated from the pods' requests.
 pub(crate) const ESTIMATED_NODE_SIZE_REASON: &str = "node size not found in the input; sized to fit the largest pods";
@@ -43,7 +43,8 @@ impl ResourceDemand {
         demand
     }
 
-    /// A node capacity that fits the DaemonSet pods and two of the largest pods, and is at least `typical`.
+    /// Estimates a node's CPU or memory capacity: room for the DaemonSet pods plus twice the largest pod's request, and
+    /// at least `typical`.
     fn node_capacity(&self, typical: u32) -> Sourced<u32> {
         let capacity = self.largest_pod.saturating_mul(2).saturating_add(self.daemon_sets).max(typical);
         Sourced::assumed(capacity, ESTIMATED_NODE_SIZE_REASON)

@@ -106,8 +106,8 @@ fn effective_tolerations(app: &App<'_>, is_pinned: bool) -> Vec<Toleration> {
     all
 }
 
-/// Whether the tolerations match a taint in this cluster or a node condition taint. DaemonSets tolerate condition
-/// taints anyway.
+/// Whether the tolerations match a taint of some node, or an unschedulable, not-ready or unreachable taint. Those three
+/// are ignored for a DaemonSet.
 fn tolerations_have_effect(tolerations: &[Toleration], kind: WorkloadKind, inventory: &NodeInventory) -> bool {
     let conditions = [
         Taint::new("node.kubernetes.io/unschedulable", "NoSchedule"),

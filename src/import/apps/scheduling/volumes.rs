@@ -9,7 +9,7 @@ use crate::import::syntax::tree::YamlRef;
 
 const DEFAULT_STORAGE_CLASS_ANNOTATIONS: [&str; 2] =
     ["storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class"];
-/// Parts of the names of provisioners and classes whose volumes stay on one node. Sources: Kubernetes documentation,
+/// Substrings of the provisioner and StorageClass names of node-local volumes. Sources: Kubernetes documentation,
 /// "Local" volumes; Rancher's local-path-provisioner; OpenEBS; TopoLVM.
 const NODE_LOCAL_PROVISIONERS: [&str; 7] =
     ["no-provisioner", "local-path", "local-storage", "openebs.io/local", "topolvm", "hostpath", "local.csi"];

@@ -102,7 +102,7 @@ fn read_blue_green_settings(pool: &mut NodePool, resource: TerraformClusterOrPoo
         let share = at.text()?.parse::<f64>().ok().filter(|share| *share <= 1.0)?;
         Some(toml_string(&format!("{}%", (share * 100.0).round().max(1.0))))
     };
-    // Terraform state stores 0 for whichever of the two batch size settings is unset.
+    // Terraform state stores 0 for whichever of `batch_percentage` and `batch_node_count` is unset.
     let size = |key: &str| policy.field(key).filter(|at| is_positive_number(*at));
     match size("batch_percentage") {
         Some(share) => pool.add_upgrade_tool_setting("batch", Some(share), percent),

@@ -91,7 +91,7 @@ impl<'a> TerraformClusterOrPool<'a> {
         to_owned_pairs(given.map(|(key, value)| (key, value.text().unwrap_or_default())).chain([(pool_label, group)]))
     }
 
-    /// The taints at `path`, whose effects are spelled as in the EKS and GKE APIs.
+    /// Reads the taints at `path`, converting EKS and GKE effect names such as `NO_EXECUTE` to Kubernetes' `NoExecute`.
     fn taints(self, path: &str) -> Vec<Taint> {
         let taint = |at: YamlRef<'_>| {
             let effect = match at.text_at("effect") {
@@ -185,7 +185,7 @@ pub(super) fn read_terraform_cluster(objects: &[Object<'_>]) -> Cluster {
         };
         definition.iter().chain(&pools).filter_map(version)
     };
-    // Pick the oldest minor version, preferring a resource that also gives the patch number.
+    // Use the oldest Kubernetes minor version of the cluster and its pools, preferring a value with a patch number.
     let oldest = versions("version").min_by_key(|(it, has_patch)| (it.value.minor, !has_patch, it.value));
     cluster.version = oldest.map(|(version, _)| version);
     cluster.target_version = versions("target").map(|(version, _)| version).max_by_key(|version| version.value);

@@ -15,7 +15,8 @@ use crate::base::Collect;
 use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
 
-/// The number of hash digits in the ClusterRole's name. An estimate: enough for the few roles of one cluster.
+/// The length of the hash suffix in the generated ClusterRole's name. An estimate: enough to avoid collisions among the
+/// few such roles in one cluster.
 const CLUSTER_ROLE_NAME_HASH_DIGITS: usize = 6;
 
 pub(super) struct ListFailureReport {

@@ -91,8 +91,8 @@ impl<'a> Kubectl<'a> {
             .ok_or_else(|| self.unexpected_output_error("api-resources"))
     }
 
-    /// Lists the resources in all namespaces. That takes one call, unless the server fails without naming the
-    /// resource; then the set is halved until the failing resource is found.
+    /// Lists the resources in all namespaces with one `kubectl get`. If the server fails without saying for which
+    /// resource, retries each half of `resources` until the failing one is found.
     pub(super) fn list_in_all_namespaces<'r>(
         &self,
         resources: &[&'r ApiResource],
@@ -158,7 +158,8 @@ impl<'a> Kubectl<'a> {
         lines.filter(move |line| !is_harmless(line) && !self.harmless_stderr_lines.contains(*line))
     }
 
-    /// Builds the error for a failed kubectl call that reads no objects. Such a call's stderr is safe to show.
+    /// Builds the error for a failed kubectl call such as `kubectl version`. It quotes stderr, which is safe only
+    /// because such a call fetches no objects that could hold secrets.
     fn connection_failed_error(&self, output: &ProgramOutput) -> Message {
         let cause = self.stderr_failure_lines(output).collect_vec().join("; ");
         let help = match cause.contains("context") && cause.contains("does not exist") {

@@ -19,7 +19,7 @@ macro_rules! built_in_resources {
 /// resources, because kubectl fails on a resource that the cluster does not serve.
 pub const EXPORT_COMMAND: &str = concat!("kubectl get ", built_in_resources!(), " -A -o yaml");
 
-/// The groups of kube-apiserver whose names contain a dot. The group of a custom resource always contains a dot.
+/// The built-in API groups whose names contain a dot, and which would otherwise be mistaken for custom resource groups.
 /// Source: `kubectl api-resources` on Kubernetes 1.34, and its alpha groups.
 const BUILT_IN_API_GROUPS: [&str; 17] = [
     "admissionregistration.k8s.io",
@@ -44,14 +44,15 @@ const BUILT_IN_API_GROUPS: [&str; 17] = [
 /// Built-in API groups that serve the same objects as another API group.
 const DUPLICATE_ALIAS_API_GROUPS: [&str; 2] = ["events.k8s.io", "extensions"];
 
-/// A custom kind or group whose lower-case name contains one of these words may hold credentials.
+/// Custom resources whose lower-case kind or group contains one of these words may hold credentials, and are not
+/// fetched.
 const SECRET_KIND_KEYWORDS: [&str; 6] = ["secret", "credential", "password", "token", "oauth", "kubeconfig"];
 
-/// Endings of custom kinds that hold key material or node bootstrap data.
+/// Kind name suffixes of custom resources that hold keys or node bootstrap data, and are therefore not fetched.
 const SECRET_KIND_SUFFIXES: [&str; 6] =
     ["Key", "KeyPair", "KubeadmConfig", "KubeadmConfigTemplate", "MachineConfig", "ControllerConfig"];
 
-/// Endings of custom kinds with one object per pod, image, scan or job run.
+/// Kind name suffixes of custom resources that are too numerous to fetch: one object per pod, image, scan or job run.
 const HIGH_VOLUME_CRD_KIND_SUFFIXES: [&str; 8] =
     ["Report", "Metrics", "Event", "Run", "Workflow", "CiliumEndpoint", "CiliumEndpointSlice", "CiliumIdentity"];
 
@@ -135,7 +136,7 @@ pub(super) fn kubectl_get_argument(resources: &[&ApiResource]) -> String {
 #[derive(Debug)]
 pub(super) struct DiscoveredResources {
     served: BTreeSet<ApiResource>,
-    /// Aggregated API groups that did not answer, except those that would be skipped anyway.
+    /// The API groups whose aggregated API server did not answer discovery, except groups that the import never reads.
     pub(super) unavailable_groups: BTreeSet<String>,
 }
 

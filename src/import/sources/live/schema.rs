@@ -31,8 +31,8 @@ pub(super) fn crd_kinds_that_declare_no_pods(openapi: &[u8]) -> BTreeSet<String>
     may_have_pods.into_iter().filter(|(_, may)| !may).map(|(kind, _)| kind).collect_set()
 }
 
-/// Whether a kind's schema could declare pods. An object or `spec` without listed fields is free-form, so it might
-/// declare pods.
+/// Whether objects with this OpenAPI schema could make an operator create pods. Also true if the schema or its `spec`
+/// lists no properties, because it then allows any field.
 fn schema_may_declare_pods(kind_schema: &Value) -> bool {
     let is_free_form = |schema: &Value| schema["properties"].as_object().is_none_or(serde_json::Map::is_empty);
     let spec = &kind_schema["properties"]["spec"];

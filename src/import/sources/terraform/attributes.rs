@@ -7,7 +7,8 @@ use crate::import::objects::kinds::{
     GKE_NODE_POOL_TF_TYPE,
 };
 
-/// The resource types of one managed Kubernetes service. Attributes are dotted paths, separated by spaces.
+/// The Terraform resource types and attributes that describe the clusters and node pools of EKS, GKE or AKS. Attribute
+/// lists are dotted paths, separated by spaces.
 pub(super) struct ManagedServiceSchema {
     pub(super) cluster_type: &'static str,
     pub(super) cluster_attributes: &'static str,

@@ -49,8 +49,8 @@ impl<'j> JsonWithSensitiveMasks<'j> {
         keys.filter_map(|key| Some((key.as_str(), self.child_at(key)?)))
     }
 
-    /// Looks up a dotted path, in which a nested block stands for the first item of its list. Returns `None` if the
-    /// attribute is missing, as it is in a plan if its value is not known yet, and null if it is not set.
+    /// Looks up a dotted Terraform attribute path. Terraform stores a nested block as a list, so its first element is
+    /// used. Returns `None` if the attribute is missing (in a plan: not known yet), and JSON null if it is unset.
     pub(super) fn get(&self, path: &str) -> Option<JsonWithSensitiveMasks<'j>> {
         path.split('.').try_fold(self.clone(), |at, key| {
             let block = if at.raw.is_array() { at.child_at(0) } else { Some(at) };
@@ -62,8 +62,8 @@ impl<'j> JsonWithSensitiveMasks<'j> {
     }
 }
 
-/// The texts that are marked as sensitive anywhere in a file. Providers repeat configured values in computed
-/// attributes, where Terraform does not mark them.
+/// The strings that Terraform marks as sensitive anywhere in a state or plan. They are redacted everywhere, because
+/// providers copy them into computed attributes that are not marked.
 #[derive(Debug, Default)]
 pub(super) struct SensitiveStrings<'j>(BTreeSet<&'j str>);
 

@@ -135,7 +135,8 @@ fn resources_and_secrets(root: &Value) -> (Vec<TerraformResource<'_>>, Sensitive
         let declared = &root["configuration"]["root_module"]["variables"][name];
         secrets.add_sensitive_strings_of(&JsonWithSensitiveMasks::new(&variable["value"], [&declared["sensitive"]]));
     }
-    // Take data sources from the prior state: a Terraform plan lists those that it has already read nowhere else.
+    // Take data sources from the plan's prior state, the only place where Terraform lists those that it has already
+    // read.
     let data_sources = old_resources.into_iter().filter(|resource| resource["mode"] == "data");
     let mut resources = Vec::new();
     for resource in module_resources(&current["root_module"]).into_iter().chain(data_sources) {
@@ -153,8 +154,8 @@ fn resources_and_secrets(root: &Value) -> (Vec<TerraformResource<'_>>, Sensitive
     (resources, secrets)
 }
 
-/// The node pools that `cluster` defines itself. `standalone_pools` are the pools that have their own resource, which a
-/// GKE cluster lists as well.
+/// Returns the node pools that are defined inside the `cluster` resource. Excludes `standalone_pools`, which have their
+/// own Terraform resources but which a GKE cluster lists as well.
 fn inline_node_pools_of_cluster<'j>(
     cluster: &TerraformResource<'j>,
     service: &'j ManagedServiceSchema,
@@ -189,7 +190,8 @@ fn inline_node_pools_of_cluster<'j>(
     pools
 }
 
-/// The cluster of a node pool: the one that it names or, if that is ambiguous or not known yet, the closest one.
+/// Finds the cluster that a node pool refers to by name or ID. If that is ambiguous or not known yet, picks the cluster
+/// whose Terraform address shares the longest prefix with the pool's.
 fn find_cluster_of_pool<'r, 'j>(
     pool: &TerraformResource<'j>,
     service: &ManagedServiceSchema,

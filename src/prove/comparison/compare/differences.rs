@@ -10,7 +10,7 @@ use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Sources, Table, Value, ValueKind, parse};
 use crate::scenario::{self, Scenario};
 
-/// The top-level tables that describe the cluster.
+/// The top-level tables of a scenario's TOML file that describe the cluster, its node pools and its workloads.
 const INFRASTRUCTURE_TOML_TABLES: [&str; 3] = ["cluster", "node_pool", "app"];
 /// The keys that mark a table as a probability distribution, which is compared as a single value.
 const DISTRIBUTION_TOML_KEYS: [&str; 4] = ["fixed", "uniform", "exponential", "lognormal"];
@@ -22,7 +22,7 @@ const DISTRIBUTION_TOML_KEYS: [&str; 4] = ["fixed", "uniform", "exponential", "l
 pub enum DifferenceKind {
     /// The scenario does not specify the setting, and the setting's default depends on the strategy.
     Default,
-    /// The strategies of some variants ignore the setting.
+    /// The upgrade strategies of some compared variants ignore this scenario setting, so it affects only the others.
     Ignored,
 }
 
@@ -32,7 +32,7 @@ pub enum DifferenceKind {
 pub struct SettingDifference {
     /// The setting's path. `*` stands for all node pools or workloads that have the setting.
     pub key: String,
-    /// Why the setting differs.
+    /// Why the setting differs between the compared variants: their defaults differ, or some of them ignore it.
     pub kind: DifferenceKind,
     /// The setting's value by variant name. If `kind` is `Ignored`, only the variants that ignore the setting are
     /// listed, each with the text `ignored`.
@@ -76,12 +76,14 @@ fn differing_default_setting_values(variants: &[VariantRuns<'_>]) -> BTreeMap<St
     if scenarios().map(|scenario| scenario.strategy.name()).collect_set().len() < 2 {
         return BTreeMap::new();
     }
-    // Maps each setting's path to two sets of values: those that variants got by default, and those of all variants.
+    // For each setting: the distinct default values that variants fell back to, and the distinct values of all
+    // variants.
     let mut values_by_path: BTreeMap<String, (BTreeSet<String>, BTreeSet<String>)> = BTreeMap::new();
     for scenario in scenarios() {
         let given = infrastructure_settings(&scenario.table);
         for (path, value) in effective_settings(scenario) {
-            // A value of `TABLE.preset` also counts as given if the scenario uses the shorthand `TABLE = "NAME"`.
+            // The scenario can set `TABLE.preset` directly or with the shorthand `TABLE = "NAME"`. Neither is a
+            // default.
             let is_given = given.contains_key(&path) || given.contains_key(path.trim_end_matches(".preset"));
             let (defaults, all) = values_by_path.entry(path).or_default();
             defaults.extend((!is_given).then(|| value.clone()));
@@ -153,7 +155,8 @@ fn flatten_into_settings(path: String, value: &Value, settings: &mut SettingsByP
     if let ValueKind::Table(table) = &value.kind
         && !table.names().any(|key| DISTRIBUTION_TOML_KEYS.contains(&key))
     {
-        // Skip a node pool's `strategy` key: it is no infrastructure setting. Under `app`, it is a workload's name.
+        // Skip `strategy` keys, which configure the upgrade, not the cluster. Directly under `app`, it names a
+        // workload.
         for (key, value) in table.entries.iter().filter(|(key, _)| key.name != "strategy" || path == "app") {
             flatten_into_settings(format!("{path}.{}", key.name), value, settings);
         }

@@ -86,8 +86,8 @@ pub struct Comparison {
     /// Notes for the reader, one sentence each, on the infrastructure settings that were made equal for all variants
     /// although their strategies have different defaults.
     pub shared_infrastructure: Vec<String>,
-    /// What the top-ranked variant's result does not cover: manifest contents that could not be simulated, and values
-    /// that were assumed.
+    /// Limits of the top-ranked variant's result: manifest contents that could not be simulated, and settings that were
+    /// guessed because the manifests omit them.
     #[serde(flatten)]
     pub caveats: Caveats,
     /// Problems that the cluster had before the upgrade.
@@ -105,7 +105,7 @@ pub struct Comparison {
 
 impl Comparison {
     /// `holds` if the ranking can be relied on. `undecided` if it could change because some manifest contents were not
-    /// simulated or, with `--strict`, because a value was only assumed.
+    /// simulated or, with `--strict`, because a setting that the manifests omit was guessed.
     pub fn verdict(&self) -> Verdict {
         self.caveats.caveat_adjusted_verdict(Verdict::Holds)
     }
@@ -257,8 +257,8 @@ pub fn run_shard(
     Ok(all_runs.iter().map(|runs| runs.len() as u64).sum())
 }
 
-/// The variants to simulate. If a variant fails only because of assumed infrastructure (node capacity or load
-/// balancer), all variants get more favorable infrastructure, so that they stay comparable.
+/// Returns the variants to simulate. If one fails only because of the node capacity or load balancer that was guessed
+/// for the manifests, all variants get more favorable infrastructure, so that they stay comparable.
 fn review_variant_assumptions(
     variants: &[Variant],
     stop: &AtomicBool,
@@ -287,7 +287,7 @@ struct PendingRun {
     stored_result: Option<RunMetrics>,
 }
 
-/// Each variant's runs on these seeds. Reuses the runs that the journal has, and stores new runs there.
+/// Simulates each variant on these seeds and stores the results. Runs that are already stored are not repeated.
 fn simulate_variants_on_seeds(
     variants: &[Variant],
     seeds: &[u64],

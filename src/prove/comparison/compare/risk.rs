@@ -35,8 +35,8 @@ pub struct VariantRisk {
     pub residual_risks: Vec<Risk>,
 }
 
-/// Measures an upgrade variant's risk with a search that injects one fault per run. `None` if the variant fails without
-/// faults, or if the search cannot measure the risk.
+/// Measures the probability that one fault does harm during a variant's upgrade. `None` if the variant fails even
+/// without faults, or if the fault search ends without a verdict or without a probability.
 pub(super) fn measure_single_fault_risk(
     variant: &Variant,
     options: &RiskOptions,

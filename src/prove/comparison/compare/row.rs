@@ -246,7 +246,7 @@ impl VariantRuns<'_> {
 
     fn least_ready_workload(&self) -> Option<(String, f64)> {
         let apps = self.variant.plan.spec.apps.iter();
-        // Order the replica counts by workload name, as each run orders its lowest Ready pod counts.
+        // Sort the replica counts by workload name, to match the order of the Ready pod counts in `RunMetrics::ready`.
         let replicas = apps.map(|app| (app.name.as_str(), app.replicas)).collect_map();
         let share = |(index, (name, replicas)): (usize, (&str, u32))| {
             let least = self.runs.iter().filter_map(|run| run.ready.get(index)).min()?;

@@ -66,7 +66,8 @@ pub(in crate::scenario) fn compile_cluster_layout(
 
 fn update_spec_from_layout(spec: &mut Spec, layout: &ClusterLayout) {
     let groups = || std::iter::once(None).chain(spec.pools.ids().map(Some));
-    // Faults can target any zone that has a node. All node pools together may span more zones than any one of them.
+    // Count the zones across all node pools, which may be more than any single pool spans, so that a fault can target
+    // every zone that has a node.
     let zones = layout.pools.iter().flat_map(|pool| &pool.nodes).map(|node| node.zone.0 + 1).max().unwrap_or(0);
     let eligible_node_count = |app: AppId| {
         let sites = groups().flat_map(|pool| layout.initial_node_locations(spec, pool));

@@ -33,11 +33,11 @@ pub(in crate::scenario) struct ParsedPodPlacement {
     pub(super) spreads: Vec<ParsedSpreadConstraint>,
     pub(super) pods: Vec<ParsedInitialPod>,
     pub(super) pods_location: InputLocation,
-    /// The scheduling and initial pod keys that the scenario sets for this workload, as lines of TOML.
+    /// The placement keys that the scenario sets for this workload, such as `node_selector` and `pods`, as TOML lines.
     pub(in crate::scenario) toml_lines: Vec<String>,
 }
 
-/// The workloads that an affinity term or topology spread constraint counts, and its topology key.
+/// A pod affinity term or topology spread constraint: the workloads whose pods it selects, and its topology key.
 #[derive(Clone, Debug)]
 pub(super) struct ParsedTopologyTerm {
     pub(super) apps: Vec<NameReference>,

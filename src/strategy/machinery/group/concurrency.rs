@@ -50,7 +50,7 @@ impl GroupUpgrade {
         }
     }
 
-    /// Counts the node upgrades that hold a reboot lock younger than `ttl`.
+    /// Counts the nodes that hold kured's reboot lock: those being upgraded, unless they started `ttl` or more ago.
     fn reboot_lock_holder_count(&self, ttl: Option<Span>, now: Time) -> usize {
         self.running.iter().filter(|unit| ttl.is_none_or(|ttl| now < unit.started_at() + ttl)).count()
     }

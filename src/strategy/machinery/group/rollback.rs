@@ -1,4 +1,4 @@
-//! The states of a node group that is rolling back.
+//! Rollback of a node group's upgrade: returns the old nodes to service and removes the new ones.
 
 use super::{GroupState, GroupUpgrade, GroupUpgradeAbortReason};
 use crate::base::Collect;

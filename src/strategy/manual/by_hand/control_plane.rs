@@ -1,4 +1,5 @@
-//! Restarts one control-plane node: stops its four processes, waits, starts them again and pauses.
+//! Restarts one control-plane node: stops the controller manager, scheduler, API server and etcd, waits, starts them
+//! again and pauses.
 
 use super::RestartScriptSettings;
 use crate::base::{Collect, Id, Span, Time};
@@ -139,7 +140,8 @@ impl ControlPlaneRestart {
         })
     }
 
-    /// Returns those of the first `stopped_count` control-plane processes in stop order that are still running.
+    /// Returns the control-plane processes that were told to stop but have not exited yet. `stopped_count` is how many
+    /// have been told to stop so far.
     fn processes_still_running<'t>(
         &self,
         stopped_count: usize,
@@ -158,8 +160,8 @@ impl ControlPlaneRestart {
         self.startup_delay.has_elapsed(settings.command_startup_delay, turn).then_some(())
     }
 
-    /// Starts the next process, in reverse stop order. In an upgrade, installs the new version before the first process
-    /// and starts the kubelet after the last.
+    /// Starts the next control-plane process, in the reverse of the order in which they were stopped. In an upgrade,
+    /// also installs the new version before the first process and starts the kubelet after the last.
     fn start_next_process(&self, started_count: usize, turn: &mut ActorTurn<'_, '_>) {
         let (master, node) = (self.control_plane_id, self.node);
         let (first, last) = (started_count == 0, started_count + 1 == PROCESS_STOP_ORDER.len());

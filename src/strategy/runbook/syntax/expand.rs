@@ -13,7 +13,7 @@ use crate::world::ids::FaultId;
 /// The most text that expanding a runbook's loops and variables may produce, in bytes. A kubeadm upgrade of 5,000 nodes
 /// needs about a fifth of it.
 const MAX_EXPANDED_RUNBOOK_BYTES: usize = 32 << 20;
-/// What each command and loop iteration adds to a runbook's expanded size, so that empty ones count too.
+/// Bytes that each command and loop iteration counts towards the runbook size limit, so that empty loops hit it too.
 const EXPANSION_OVERHEAD_BYTES_PER_COMMAND: usize = 64;
 /// The deepest nesting of `ssh` commands, which bounds the recursion when a runbook is expanded.
 const MAX_SSH_DEPTH: usize = 3;
@@ -30,7 +30,7 @@ struct ShellState {
     variables: BTreeMap<String, Option<String>>,
     /// The node on which this shell's commands run, or `None` for the operator's own machine.
     host: Option<String>,
-    /// The byte offset in the runbook at which the outermost `ssh` command ends. `None` in the operator's own shell.
+    /// The byte offset in the runbook's text at which the outermost `ssh` command ends. `None` outside `ssh`.
     outermost_ssh_end_offset: Option<usize>,
     ssh_depth: usize,
     /// The number of root shells that `sudo -i` has opened on the node. Each needs its own `exit`.
@@ -92,7 +92,8 @@ impl RunbookExpander {
         self.expanded_bytes <= MAX_EXPANDED_RUNBOOK_BYTES
     }
 
-    /// Implements `|| true`: if a runbook step from `first_step` on fails, the runbook resumes after the last of them.
+    /// Implements `|| true` for the commands added since index `first_step`: if one of them fails, the runbook skips
+    /// the rest of them and continues.
     fn tolerate_failures_since(&mut self, first_step: usize) {
         let next = self.runbook.steps.len();
         for step in &mut self.runbook.steps[first_step..] {
@@ -166,7 +167,7 @@ impl RunbookExpander {
         self.add_size_and_check_limit(text.len(), line).then_some(text)
     }
 
-    /// Expands words, and splits their unquoted variables at white space. `None` after an error.
+    /// Substitutes shell variables in `words`, splitting unquoted values at white space as bash does. `None` on error.
     fn expand_words(&mut self, words: &[Word], shell: &ShellState) -> Option<Vec<String>> {
         let mut fields = Vec::new();
         for word in words {

@@ -15,15 +15,16 @@ pub(crate) const MAX_RUNBOOK_BYTES: usize = 1 << 20;
 #[derive(Debug, Default)]
 pub(crate) struct Runbook {
     pub(crate) steps: Vec<RunbookStep>,
-    /// The `fault` commands, in order. Their indices are their ids among the scenario's faults.
+    /// The runbook's `fault` lines, which inject failures, in order. A line's index here is its fault ID in the
+    /// scenario.
     pub(crate) faults: Vec<FaultCommand>,
     /// The runbook's errors, sorted by line. A runbook with errors is never simulated.
     pub(crate) errors: Vec<SyntaxError>,
-    /// The node of the `ssh` session that is still open after the last line.
+    /// The host of an interactive `ssh` session that the runbook opens and never closes with `exit`, if any.
     pub(crate) open_ssh_host: Option<String>,
 }
 
-/// One command of a runbook, after expansion.
+/// One command of a runbook, after shell variables are substituted and loops are unrolled.
 #[derive(Debug)]
 pub(crate) struct RunbookStep {
     /// The 1-based line on which the command starts.
@@ -41,12 +42,13 @@ pub(crate) struct RunbookStep {
     pub(crate) next_step_on_failure: Option<usize>,
 }
 
-/// A runbook's `fault` command. The scenario loader validates it, because the `strategy` module does not depend on the
-/// catalog of faults.
+/// A `fault` line in a runbook, which injects a failure into the simulation at that point. The scenario loader
+/// validates it, because the `strategy` module does not know the kinds of faults.
 #[derive(Clone, Debug)]
 pub(crate) struct FaultCommand {
     pub(crate) line: usize,
-    /// The fault's settings, as keys and values of a scenario's `[[fault]]` table. Has no key for the injection time.
+    /// The fault's settings, as keys and values of a scenario's `[[fault]]` table. The time is omitted, because the
+    /// fault is injected when the runbook reaches this line.
     pub(crate) key_values: Vec<(String, String)>,
 }
 

@@ -81,7 +81,8 @@ pub(crate) enum AptCommand {
 #[derive(Debug)]
 pub(crate) struct AptInstallCommand {
     packages: Vec<(Package, RequestedAptVersion)>,
-    /// Whether changing a held package is an error. Without `-y`, apt prompts, and the operator is assumed to agree.
+    /// Whether apt fails if a package to change is on hold (`apt-mark hold`). Without `-y`, apt prompts instead, and
+    /// the operator is assumed to agree.
     refuses_held: bool,
     refuses_downgrade: bool,
 }

@@ -3,7 +3,7 @@
 use crate::base::{Span, Version};
 use crate::config::{nearest, quantity};
 
-/// A command line that cannot be simulated.
+/// An error in a runbook command's arguments, such as an unsupported flag, with help on how to fix it.
 #[derive(Clone, Debug)]
 pub(crate) struct UsageError {
     pub(crate) message: String,
@@ -29,7 +29,7 @@ impl UsageError {
 
 /// The arguments of a runbook command that have not been parsed yet.
 pub(super) struct CommandArguments {
-    /// The program and the subcommands read so far.
+    /// The program name and the subcommands parsed so far, such as `kubectl rollout`.
     pub(super) command_name: String,
     words: Vec<String>,
     /// The flags that the command's parser has looked for, offered as suggestions for an unknown flag.
@@ -83,7 +83,7 @@ impl CommandArguments {
         Ok(self.take_flag_values(names)?.pop())
     }
 
-    /// Takes flags with values that do not affect the simulation, such as the paths of certificates.
+    /// Consumes and ignores `flags` and their values, which do not affect the simulation (such as certificate paths).
     pub(super) fn skip_flags_with_values(&mut self, flags: &[&'static str]) -> Result<(), UsageError> {
         flags.iter().try_for_each(|flag| self.take_flag_values(&[*flag]).map(drop))
     }
@@ -114,7 +114,7 @@ impl CommandArguments {
         Ok(found)
     }
 
-    /// Takes a boolean flag that is off by default.
+    /// Consumes a boolean flag, such as `--force`, and returns its value. Returns false if the flag is absent.
     pub(super) fn take_bool_flag(&mut self, names: &[&'static str]) -> Result<bool, UsageError> {
         Ok(self.take_optional_bool(names)?.unwrap_or(false))
     }

@@ -97,7 +97,7 @@ impl EtcdctlCommand {
     }
 }
 
-/// The index of the last snapshot that was saved to `path` on `node`.
+/// Returns the index, among all saved etcd snapshots, of the last one written to `path` on `node`. Fails if none was.
 fn find_snapshot(node: NodeId, path: &str, context: &CommandContext<'_, '_, '_>) -> Result<usize, CommandError> {
     context.state.snapshots.iter().rposition(|saved| saved.node == node && saved.path == path).ok_or_else(|| {
         CommandError::new(format!("Error: open {path}: no such file or directory"))

@@ -1,5 +1,5 @@
-//! `kops`: the cluster spec's version, the launch templates, rolling updates and validation. Rolling updates are those
-//! of the kOps strategies.
+//! Simulates a runbook's `kops` commands, which set the cluster spec's version, update the launch templates, replace
+//! nodes and validate the cluster. Node replacement uses the same code as the kOps strategies.
 //!
 //! Source: kops `docs/tutorial/upgrading-kubernetes.md`, `cmd/kops/validate_cluster.go`.
 
@@ -86,7 +86,8 @@ fn parse_instance_group_roles(roles: &[String]) -> Result<InstanceGroupRoles, Us
     let is_control_plane = |role: &String| is_one_of(role, &["master", "control-plane", "controlplane"]);
     let is_worker = |role: &String| is_one_of(role, &["node"]);
     let (control_plane, workers) = (roles.iter().any(is_control_plane), roles.iter().any(is_worker));
-    // No simulated instance group has the role `apiserver` or `bastion`, so accept those only next to a simulated role.
+    // The roles `apiserver` and `bastion` are not simulated. Ignore them if a control-plane or worker role is also
+    // given; otherwise reject them.
     let is_ignored = |role: &String| (control_plane || workers) && is_one_of(role, &["apiserver", "bastion"]);
     if let Some(role) = roles.iter().find(|role| !(is_control_plane(role) || is_worker(role) || is_ignored(role))) {
         return Err(UsageError::unsupported(&format!("role {role}"), role, &["control-plane", "Master", "Node"]));
@@ -304,8 +305,8 @@ fn start_rolling_update(
         return Ok(None);
     }
     context.state.kops = Some(state);
-    // The rolling update names a control-plane instance group after its current instance, so translate the group names
-    // from the command line.
+    // The command line has kOps instance group names, but the simulated rolling update identifies a control-plane group
+    // by the name of its current instance. Translate one to the other.
     let node_label_of = |name: &String| {
         let node = control_plane_nodes(seen).find(|(node, _)| instance_group_name(*node, seen) == *name);
         node.map_or(name, |(node, _)| &seen.instance(node).label).clone()

@@ -34,7 +34,7 @@ pub(crate) enum KubeadmCommand {
 /// `kubeadm upgrade apply` or `kubeadm upgrade node`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct KubeadmUpgradeCommand {
-    /// The version passed to `kubeadm upgrade apply`. `None` for `upgrade node`, which uses the applied version.
+    /// The version passed to `kubeadm upgrade apply`. `None` for `kubeadm upgrade node`, which takes no version.
     version: Option<Version>,
     is_forced: bool,
     upgrades_etcd: bool,

@@ -48,7 +48,7 @@ pub(crate) enum RunbookAction {
     Fault(FaultId),
     Kubectl(kubectl::KubectlCommand),
     Kops(kops::KopsCommand),
-    /// A command that only works through `ssh`.
+    /// A command that must run on a node through `ssh`, such as `kubeadm` or `systemctl`.
     OnNode(NodeAction),
 }
 
@@ -60,8 +60,8 @@ pub(crate) enum NodeAction {
     Etcdctl(etcdctl::EtcdctlCommand),
 }
 
-/// Parses a command, and returns it with the name of its program and subcommands. `has_host` is whether it runs through
-/// `ssh`.
+/// Parses one runbook command. Returns its name, such as `kubectl drain`, and the action to simulate. `has_host` is
+/// whether the command runs on a node through `ssh`.
 pub(super) fn parse_command(words: &[String], has_host: bool) -> Result<(String, RunbookAction), UsageError> {
     let (program, rest) = words.split_first().map_or(("", words), |(program, rest)| (program.as_str(), rest));
     let mut arguments = CommandArguments::new(program, rest);
@@ -157,7 +157,8 @@ impl RunbookAction {
         }
     }
 
-    /// The flag that limits how long the command waits, if it can wait indefinitely.
+    /// Returns the flag that limits how long this runbook command waits, such as `--timeout` for kubectl or
+    /// `--drain-timeout` for kOps. `None` for other commands.
     pub(crate) fn timeout_flag(&self) -> Option<&'static str> {
         match self {
             RunbookAction::Kubectl(command) => command.has_timeout_flag().then_some("--timeout"),

@@ -213,8 +213,8 @@ impl InstanceGroupUpdate {
         }
     }
 
-    /// Detaches the last `surge_count` instances to replace from their instance group, to create surge capacity. If no
-    /// instance uses the new launch template yet, the first call detaches only one.
+    /// Detaches `surge_count` outdated instances from their instance group, so that the cloud provider launches their
+    /// replacements early. If no instance uses the new launch template yet, the first call detaches only one.
     fn detach_instances_for_surge(&mut self, turn: &mut ActorTurn<'_, '_>) -> GroupUpdateState {
         let done = self.detached.len();
         let until = if self.no_instance_updated && done == 0 { 1 } else { self.surge_count };

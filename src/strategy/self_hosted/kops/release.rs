@@ -1,4 +1,4 @@
-//! Presets for ranges of kOps releases, used to run the individual `kops` commands of a runbook.
+//! The defaults and behavior of each range of kOps releases, for simulating the `kops` commands in a runbook.
 
 use std::sync::LazyLock;
 
@@ -7,7 +7,8 @@ use super::settings::{InstanceGroupRoles, KopsReleaseBehavior, KopsSettings};
 use super::{KOPS_1_15_CATALOG_ENTRY, KOPS_1_30_CATALOG_ENTRY, KOPS_2018_CATALOG_ENTRY, KOPS_CATALOG_ENTRY};
 use crate::base::{IntOrPercent, Span, Version};
 
-/// The kOps presets, newest first. A Kubernetes version uses the first preset whose `from_minor` it has reached.
+/// The settings of four ranges of kOps releases, newest first. An upgrade to Kubernetes 1.N uses the first entry whose
+/// `from_minor` is at most N.
 static KOPS_RELEASE_PRESETS: LazyLock<[KopsReleasePreset; 4]> = LazyLock::new(|| {
     let presets = [
         (&KOPS_CATALOG_ENTRY, KopsReleaseBehavior::SINCE_KOPS_1_32, 31),
@@ -56,7 +57,7 @@ pub(crate) struct RollingUpdateOptions {
 }
 
 impl KopsRelease {
-    /// The release that the strategy with this name simulates, if it is a kOps strategy.
+    /// Returns the kOps releases that a strategy such as `kops-1.30` simulates, or `None` if it is not a kOps strategy.
     pub(in crate::strategy) fn from_strategy_name(strategy: &str) -> Option<KopsRelease> {
         KOPS_RELEASE_PRESETS.iter().find(|preset| preset.name == strategy).map(KopsRelease)
     }
@@ -75,8 +76,8 @@ impl KopsRelease {
         self.0.defaults.release.api_qps_and_burst
     }
 
-    /// Creates a rolling update by this kOps release that starts immediately. Run it with the versions of the launch
-    /// templates as the upgrade's target versions.
+    /// Creates a rolling update that starts immediately, with this kOps release's defaults for options that are not
+    /// set. While it runs, the caller must set the upgrade's target versions to those in the kOps launch templates.
     pub(in crate::strategy) fn rolling_update(self, options: RollingUpdateOptions) -> RollingUpdate {
         let defaults = &self.0.defaults;
         RollingUpdate::new(KopsSettings {

@@ -21,7 +21,7 @@ pub(super) struct ReplacementNodeTracker {
 
 #[derive(Clone, Copy, Debug)]
 enum ReplacementState {
-    /// No replacement instance has been found among the first `instances_checked` instances.
+    /// The replacement has not been launched yet. The `instances_checked` oldest instances need not be searched again.
     AwaitingLaunch {
         instances_checked: usize,
     },
@@ -82,8 +82,8 @@ impl ReplacementNodeTracker {
     }
 }
 
-/// Returns the newest running instance that has taken `replaced_node`'s position in its instance group. Ignores
-/// instances with an index below `min_instance_index`.
+/// Returns the newest running instance that replaces `replaced_node` in its instance group. To save time, skips the
+/// `min_instance_index` oldest instances.
 fn find_replacement_instance(
     replaced_node: NodeId,
     min_instance_index: usize,

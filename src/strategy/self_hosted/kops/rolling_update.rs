@@ -29,17 +29,17 @@ pub(in crate::strategy) const KOPS_API_WAIT_POLL_INTERVAL: Span = Span::secs(10)
 #[derive(Clone, Debug)]
 pub(in crate::strategy) struct RollingUpdate {
     settings: KopsSettings,
-    /// The settings of instance groups that have their own `rollingUpdate`.
+    /// kOps settings for the worker instance groups that override the cluster's `rollingUpdate` settings.
     pool_settings: BTreeMap<PoolId, KopsSettings>,
     command_ids: CommandIds,
     stage: RollingUpdateStage,
     /// The remaining instance groups in order; the first is the current one.
     remaining_groups: Vec<InstanceGroupUpdate>,
-    /// Whether the workers' launch templates and instance groups are still to be updated after the control plane.
+    /// True while `kops reconcile cluster` is updating the control plane and has not started on the workers.
     workers_still_to_update: bool,
     replacements: Vec<ReplacementNodeTracker>,
-    /// The cluster's change counter (`ReportedState::mark`) and the length of `replacements` when the replacements were
-    /// last checked. They are checked again only if one of the two has changed.
+    /// The cluster's change counter (`ReportedState::mark`) and the number of tracked replacement instances when their
+    /// boot progress was last checked. The check is skipped while both are unchanged.
     last_checked_counters: Option<(u64, usize)>,
     errors: Vec<String>,
 }

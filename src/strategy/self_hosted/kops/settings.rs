@@ -24,8 +24,8 @@ pub(in crate::strategy) struct KopsReleaseBehavior {
     /// from its instance group's load balancer. For a control-plane node, kOps waits until it has left the API load
     /// balancer. Since 1.24.
     pub(super) deregisters_before_drain: bool,
-    /// Whether the validation before an instance group is retried until it passes or times out. Before 1.18 there is
-    /// one attempt.
+    /// Whether kOps retries the cluster validation that precedes an instance group's update until it passes or times
+    /// out. Before kOps 1.18 there is one attempt.
     pub(super) retries_first_validation: bool,
     /// Whether validation gives up exactly at its timeout, as before 1.18. Later releases give up at the first failed
     /// attempt after it.
@@ -36,7 +36,7 @@ pub(in crate::strategy) struct KopsReleaseBehavior {
     /// Whether the workers' templates are updated only after the control plane (`kops reconcile cluster`), so that no
     /// new worker is newer than an API server. Since 1.31.
     pub(super) updates_worker_templates_last: bool,
-    /// Whether validation ignores failures in other worker instance groups.
+    /// Whether kOps, when it validates the cluster during one group's update, ignores failures in other worker groups.
     pub(super) ignores_other_groups: bool,
     /// Whether a cluster validation timeout stops the whole update even in a worker instance group (kops
     /// `isExitableError`). Real kOps also stops after a failed load balancer deregistration.
@@ -153,7 +153,7 @@ impl KopsSettings {
     }
 }
 
-/// The setting defaults that differ between kOps presets, as TOML values.
+/// The default values of the settings that differ between kOps releases, as TOML text.
 pub(super) struct KopsPresetDefaults {
     pub(super) control_plane_interval: &'static str,
     pub(super) node_interval: &'static str,
@@ -213,7 +213,7 @@ const INSTANCE_GROUPS_HELP: &str = "Comma-separated instance groups to update (-
     Each control-plane node is its own group.";
 const INSTANCE_GROUP_ROLES_HELP: &str = "Update only instance groups with this role (--instance-group-roles).";
 
-/// Returns the definitions of all kOps settings, with a preset's defaults.
+/// Returns the definitions of all kOps settings, with the default values of one range of kOps releases.
 pub(super) const fn kops_settings_for_preset(defaults: &KopsPresetDefaults) -> [Setting; 17] {
     [
         START,

@@ -57,7 +57,8 @@ impl ValidationLoop {
         }
     }
 
-    /// Starts a cluster validation that needs `validate_count` successes, as after an instance is removed.
+    /// Starts the cluster validation that kOps runs after it terminates or detaches an instance. The cluster must pass
+    /// `validate_count` times in a row.
     pub(super) fn start(
         settings: &KopsSettings,
         group: InstanceGroupKey,

@@ -36,8 +36,8 @@ pub(super) const API_REQUEST_TIMEOUT: Span = Span::secs(60);
 /// How long client-go waits before retrying a request that an overloaded API server rejected.
 /// Source: apiserver `maxinflight.go` (`Retry-After: 1`), client-go `rest/with_retry.go`.
 pub(super) const API_OVERLOAD_RETRY_AFTER: Span = Span::secs(1);
-/// How long a kubelet or kube-proxy can be without a working API server before it is told that its writes fail. Shorter
-/// than the Lease renewal interval.
+/// How long a kubelet or kube-proxy can be without a working API server before the simulation notifies it that its API
+/// writes fail. Shorter than the Lease renewal interval.
 pub(super) const API_OUTAGE_NOTICE_DELAY: Span = Span::secs(5);
 
 /// How a client reaches an API server.
@@ -62,7 +62,8 @@ pub(super) enum ConnectionState {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct DeferredReconnect {
     pub(super) next_attempt_at: Time,
-    /// The client's connection generation when its reconnect was deferred. The entry is stale if that has changed.
+    /// The value of the client's counter of connection state changes when this reconnect was deferred. The reconnect is
+    /// dropped if the counter has changed since.
     pub(super) generation: u32,
 }
 
@@ -106,8 +107,8 @@ pub(super) struct ApiClient {
 struct RateLimitClass {
     class_id: u8,
     bucket: TokenBucket,
-    /// When the last request of this rate-limit class reaches the API server. Keeps requests on one connection in
-    /// order.
+    /// When the last request that used this token bucket reaches the API server. Later requests that use it cannot
+    /// arrive earlier.
     last_arrival_at: Time,
 }
 

@@ -312,7 +312,7 @@ impl Api {
         };
         let api_client = &mut self.clients[client];
         if api_client.is_connected() && api_client.running {
-            // A new connection generation cancels any pending dead-connection timeout (`FindsSilence`) of this client.
+            // Incrementing this counter cancels the client's pending dead-connection timeout (`FindsSilence`), if any.
             api_client.generation += 1;
             api_client.closed_dead_connection &= !served;
             let generation = api_client.generation;
@@ -337,8 +337,8 @@ impl Api {
         }
     }
 
-    /// Notifies only the leader-elected clients of this API server whether their writes succeed. They notice an outage
-    /// early because they renew their Lease every two seconds.
+    /// Tells the controller managers and schedulers connected to this API server whether their writes succeed. They
+    /// notice an outage before other clients do, because they renew their leader election Lease every two seconds.
     pub(super) fn update_write_access_of_elected_clients(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
             let api_client = &self.clients[client];
@@ -370,7 +370,7 @@ impl Api {
     /// Updates the connections from and to a host after its power or network link has changed.
     pub fn host_changed(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let reaches = ctx.net.reaches(node);
-        // If `node` runs an API server, any client can be affected. Otherwise only the clients on `node` are.
+        // If `node` runs an API server, any client may be connected to it. Otherwise check only the clients on `node`.
         let affected: Vec<ClientId> = match self.servers.iter().any(|server| server.node == node) {
             true => self.clients.ids().collect(),
             false => self.watchers.clients_on(node).collect(),

@@ -81,7 +81,7 @@ impl Api {
         let server = &mut self.servers[master];
         server.flap_durations = turns;
         server.flap_generation += 1;
-        // Reset to healthy. A new flapping fault then toggles this at once, so it begins with failing health checks.
+        // Clear any forced health check failure. A new flapping fault inverts this flag below, so it starts by failing.
         server.forced_unhealthy = false;
         match turns {
             Some(_) => self.toggle_flapping_health_check(master, self.servers[master].flap_generation, ctx),

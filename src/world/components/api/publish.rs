@@ -93,9 +93,9 @@ impl Api {
                         .at(pod, before)
                         .is_some_and(|old| same_node_and_deletion_state(&old, &current));
                     scheduler |= !status_only;
-                    // A kubelet normally wrote a status-only pod change itself, so it gets no watch event for one. The
-                    // exception is when a webhook can reject Lease renewals: a connected node may then count as lost,
-                    // and controllers overwrite its pods' statuses.
+                    // Skip the kubelet's watch event for a status-only pod change, because it normally wrote that
+                    // status itself. Send the event if a webhook can reject Lease renewals: the node lifecycle
+                    // controller may then mark a connected node's pods not Ready, and the kubelet must see that.
                     if !status_only || ctx.spec.asks_about_leases() {
                         kubelet = kubelet.or(current.node);
                     }

@@ -57,15 +57,16 @@ pub struct Requests {
     next_id: u32,
     pending: SlotPool<Option<PendingRequest>>,
     in_flight_count: usize,
-    /// The slot in `pending` of each recently sent API request, newest first. `None` marks a completed request.
+    /// Where each recently sent API request is stored, as an index into `pending`. Newest request first; `None` if the
+    /// request has completed.
     recent_indexes: VecDeque<Option<u32>>,
-    /// The slot in `pending` of each API request that has been in flight too long to stay in `recent_indexes`, by
-    /// request id.
+    /// Where each long-running API request is stored: maps its request id to an index into `pending`. Holds the
+    /// requests that are too old for `recent_indexes`.
     older_indexes: BTreeMap<u32, u32>,
 }
 
-/// Limit on the length of `Requests::recent_indexes`, per API request in flight. It stops one slow request from keeping
-/// an entry for every later request: the oldest entries move to `Requests::older_indexes`.
+/// `Requests::recent_indexes` may hold this many entries for each API request in flight. Beyond that, its oldest
+/// entries move to `Requests::older_indexes`, so that one slow request cannot make it grow without limit.
 const MAX_RECENT_INDEXES_PER_PENDING_REQUEST: usize = 32;
 
 impl Requests {
@@ -112,7 +113,7 @@ impl Requests {
             .map(|(id, _)| RequestId(id))
             .collect()
     }
-    /// Returns the number of requests added after `id`, which is its index in `recent_indexes`.
+    /// Returns the index of API request `id` in the newest-first list `recent_indexes`: the number of later requests.
     fn index_in_recent_requests(&self, id: RequestId) -> usize {
         self.next_id.wrapping_sub(id.0).wrapping_sub(1) as usize
     }

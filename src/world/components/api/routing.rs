@@ -25,7 +25,7 @@ impl Api {
     ) -> Result<(MasterId, Span), (ApiError, Span)> {
         let balancer = &ctx.spec.control_plane.load_balancer;
         let (mut tried, mut waited) = (Vec::new(), Span::ZERO);
-        // This initial error stands if the load balancer has no API server to try: it refuses the connection at once.
+        // If the load balancer has no API server to try, the result is an immediate "connection refused".
         let mut failure = (ApiError::Refused, Span::ZERO);
         while tried.len() as u64 <= u64::from(balancer.next_tries) && waited < API_DIAL_TIMEOUT {
             let rng_stream_name =

@@ -281,7 +281,7 @@ impl Api {
     /// unreachable.
     pub(super) fn exit_process(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         let server = &mut self.servers[server_id];
-        // A new process generation makes the API server's pending events stale, including any scheduled restart.
+        // Incrementing these counters cancels the API server's scheduled events, including any restart.
         server.generation += 1;
         server.liveness_generation += 1;
         if server.stage == ApiServerStage::Down {
@@ -360,8 +360,8 @@ impl Api {
         ctx.at(at, Event::Api(ApiEvent::LivenessFails { master: server_id, generation }));
     }
 
-    /// Records `now` as the time at which writes began to fail for this API server's clients. Most clients are not
-    /// notified of a short outage.
+    /// Records `now` as the time at which writes began to fail for this API server's clients. Does not notify the
+    /// clients, because most of them never notice a short outage.
     pub(super) fn record_client_write_outage_start(&mut self, server_id: MasterId, now: Time) {
         for client in self.clients.iter_mut() {
             if client.connection == ConnectionState::Connected(server_id) && client.can_write {

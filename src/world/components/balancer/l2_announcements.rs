@@ -90,8 +90,9 @@ impl L2AnnouncementState {
         self.addresses.get(&app)?.traffic_target.map(LbTarget::Node)
     }
 
-    /// Elects the node that first announces each layer 2 address. Under the Local traffic policy, nodes with a local
-    /// endpoint are preferred, because the Services work before the upgrade.
+    /// Elects the node that announces each layer 2 Service address when the simulation starts. With
+    /// `externalTrafficPolicy: Local`, prefers nodes that have an endpoint, so that the Service works before the
+    /// upgrade.
     pub(super) fn elect_initial_announcing_nodes(&mut self, ctx: &Ctx<'_>) {
         self.nodes.iter_mut().for_each(|node| node.pod_network_ready_at = Time::ZERO);
         for (app, address) in self.addresses.clone() {
@@ -110,8 +111,8 @@ impl L2AnnouncementState {
         }
     }
 
-    /// Rechecks which node announces each layer 2 address, after a change to a node's host, Node object, Service rules
-    /// or speaker pod.
+    /// Rechecks which node announces each layer 2 Service address, after a change to a node's machine, Node object,
+    /// kube-proxy rules or announcing pod (such as the MetalLB speaker).
     pub(super) fn on_node_changed(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         if !ctx.net.host(node).powered {
             self.nodes[node].pod_network_ready_at = Time::NEVER;
@@ -188,8 +189,8 @@ impl L2AnnouncementState {
         let winner = match address.spec.election {
             L2AnnouncerElection::Hash => self.elect_announcing_node(app, |_| true, ctx),
             L2AnnouncerElection::Lease => {
-                // A node reaches the API server if its Lease renewals succeed. `is_beating` does not track renewals
-                // when a webhook can reject them, so assume in that case that the node reaches it.
+                // Whether a node can reach the API server, judged by whether its node Lease renewals succeed. If a
+                // webhook can reject renewals, `is_beating` does not track them, so assume that the node can reach it.
                 let reaches_api = |node| ctx.pulses.is_beating(node) || ctx.spec.asks_about_leases();
                 let holder = address.announcing_node.filter(|holder| self.can_announce(*holder, app, ctx));
                 holder.or_else(|| self.elect_announcing_node(app, reaches_api, ctx))

@@ -59,8 +59,8 @@ pub enum BalancerEvent {
         /// changed since the event was scheduled.
         generation: u32,
     },
-    /// The load balancer controller polls the health of a target whose pod waits at a readiness gate. For a Service
-    /// with a layer 2 address, the event instead means that the pod network of node `target` has started to work.
+    /// The load balancer controller polls the health of a target whose pod waits at a readiness gate. Services with a
+    /// layer 2 address (such as MetalLB's) reuse this event to signal that the pod network of node `target` now works.
     AsksHealth {
         /// The workload behind the load balancer.
         app: AppId,
@@ -130,8 +130,8 @@ impl Balancers {
         self.apps[app].as_ref().map_or_else(announced, |balancer| balancer.group.active_targets())
     }
 
-    /// Updates `targets`, the list from the previous call for `app`, to the targets that now get new connections
-    /// ([`Balancers::used`]). Returns which range of the list changed.
+    /// Brings the caller's list `targets` up to date with the nodes or pods to which `app`'s load balancer sends new
+    /// connections ([`Balancers::used`]). Pass the same list on every call. Returns the range that was replaced.
     pub(crate) fn publish_targets(&mut self, app: AppId, targets: &mut Vec<LbTarget>) -> TargetListChange {
         if let Some(group) = self.target_group_mut(app) {
             return group.publish_active_targets(targets);
@@ -196,7 +196,8 @@ impl Balancers {
         ctx.at(at, Event::Balancer(BalancerEvent::SyncsNodes));
     }
 
-    /// Reconciles pod targets immediately, because their controller watches EndpointSlices.
+    /// Handles a change to a workload's EndpointSlices: immediately updates the pods that its load balancer targets, or
+    /// rechecks which node announces its layer 2 address.
     pub fn endpoints_changed(&mut self, app: AppId, ctx: &mut Ctx<'_>) {
         if self.announced_addresses.has_address_for(app) {
             self.announced_addresses.on_endpoints_changed(app, ctx);
@@ -318,7 +319,7 @@ impl Balancers {
         }
     }
 
-    /// Deregisters a node from all load balancers, as an operator would.
+    /// Manually deregisters a node from all load balancers, as an administrator or upgrade tool would.
     pub fn deregister(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let Some(index) = self.nodes.deregister(node) else { return };
         let apps = &ctx.spec.apps;
@@ -357,8 +358,8 @@ impl Balancers {
         }
     }
 
-    /// Records that one of the workload's Pod objects was removed. Each node's health check reflects that from the
-    /// node's next kube-proxy sync on.
+    /// Records that one of the workload's Pod objects was removed. The load balancer's health check of each node takes
+    /// this into account after that node's next kube-proxy sync.
     pub(crate) fn on_pod_removed(&mut self, app: AppId, ctx: &Ctx<'_>) {
         if lb_targets_are_nodes(&ctx.spec.apps[app]) && self.apps[app].is_some() {
             self.nodes.record_pod_removal(app);

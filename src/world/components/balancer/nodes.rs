@@ -26,9 +26,10 @@ struct NodeTarget {
     /// The node's index in every target group, assigned when the service controller first selects it as a target.
     index: Option<u32>,
     should_register: bool,
-    /// Whether an operator has deregistered the node. No sync registers it again.
+    /// Whether the node was manually deregistered from the load balancers. The service controller never re-adds it.
     is_deregistered: bool,
-    /// The number of pod removals (`NodeTargets::pod_removals`) already applied to this node's load balancer checks.
+    /// How many entries of the pod removal log (`NodeTargets::pod_removals`) the load balancers' health checks of this
+    /// node already take into account.
     pod_removals_seen: usize,
 }
 
@@ -39,7 +40,8 @@ pub(super) struct NodeTargets {
     assigned_index_count: u32,
     /// The store revision of the service controller's last node sync. With `None`, the next sync evaluates every node.
     synced_revision: Option<Revision>,
-    /// One workload ID per removed pod, in removal order. Covers only workloads whose load balancer targets nodes.
+    /// Log of removed pods, oldest first: each entry is the removed pod's workload. Covers only workloads whose load
+    /// balancer sends traffic to nodes rather than directly to pods.
     pod_removals: Vec<AppId>,
 }
 

@@ -66,7 +66,7 @@ pub(super) struct TargetGroup {
     /// Whether new connections go to all registered targets while none is in service.
     fail_open: bool,
     in_service_count: usize,
-    /// The sorted indices of the targets that were active at the last call of `publish_active_targets`.
+    /// Sorted indices of the targets that received new connections when `publish_active_targets` was last called.
     published_indices: Vec<u32>,
     was_failing_open: bool,
     /// An index range that includes every load balancer target that became active or inactive since the last call of
@@ -117,8 +117,8 @@ impl TargetGroup {
         *changed = changed.start.min(index)..changed.end.max(index + 1);
     }
 
-    /// Updates `targets`, the result of the previous call, to the targets that now receive new connections. Returns the
-    /// part of the list that was replaced.
+    /// Brings the caller's list `targets` up to date with the load balancer targets that now receive new connections.
+    /// Pass the same list on every call. Returns the range that was replaced.
     pub(super) fn publish_active_targets(&mut self, targets: &mut Vec<LbTarget>) -> TargetListChange {
         let is_open = self.is_failing_open();
         let mut changed = self.changed_index_range.take().unwrap_or_default();

@@ -74,7 +74,7 @@ impl Cloud {
         past + running.map(|(_, since)| now.since(*since)).sum()
     }
 
-    /// The highest number of instances that ran beyond the cluster's normal size, without those shutting down.
+    /// Peak number of surge instances, those above the node groups' initial sizes. Terminating ones do not count.
     pub(crate) fn peak_extra_nodes(&self) -> u32 {
         self.extra_capacity.peak_extra_instances
     }
@@ -86,12 +86,13 @@ impl Cloud {
         }
     }
 
-    /// Stops counting one surge instance's running time when the detached `node` powers off. That instance is `node`
-    /// itself if it was surge capacity, or else an instance added to the same node group.
+    /// Records that one surge instance is no longer needed because `node`, detached from its node group, has powered
+    /// off. Stops counting the running time of `node` if it was a surge instance, or else of one added to the same
+    /// group.
     pub(super) fn stop_counting_surge(&mut self, node: NodeId, ctx: &Ctx<'_>) {
         let pool = self.instances[node].pool;
         if !self.instances[node].detached {
-            // The node group replaces an attached instance, so the group does not shrink and no surge ends.
+            // `node` is still in its node group, which will replace it, so the number of surge instances is unchanged.
             return;
         }
         let own = self.extra_capacity.surge_start_times.iter().position(|(surged, _)| *surged == node);

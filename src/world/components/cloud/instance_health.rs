@@ -94,8 +94,8 @@ impl Cloud {
         self.health.instance_defects.extend(flaw.map(|flaw| (node, flaw)));
     }
 
-    /// Makes an instance's current boot hang, or its next one if it is not booting. `powered` says whether the
-    /// instance's host is already up, in which case it is not booting.
+    /// Makes an instance's current boot hang or, if it is not booting, its next one. Pass `powered` as true if the
+    /// instance has already booted.
     pub fn boot_hangs(&mut self, node: NodeId, powered: bool) {
         let boots = !powered && self.instances[node].running;
         if boots {

@@ -15,7 +15,8 @@ use crate::world::messages::reported::RefusedLaunch;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LaunchRequest {
     Replace(NodeId),
-    /// Launch an additional instance at this position of a node pool, or of the control plane if the pool is `None`.
+    /// Adds an instance to a node pool (`None` for the control plane). The number is the new instance's zero-based
+    /// index in its node group.
     ScaleUp(Option<PoolId>, u32),
 }
 
@@ -65,8 +66,8 @@ impl Cloud {
             self.schedule_rebalance(pool, ctx);
         }
     }
-    /// Cancels the request for an additional instance at position `slot` of a node pool, or of the control plane if
-    /// `pool` is `None`. An instance that has already launched is kept.
+    /// Cancels a scale-up request for a node pool, or for the control plane if `pool` is `None`. `slot` is the
+    /// requested instance's zero-based index in its node group. An instance that has already launched is kept.
     pub fn forgo(&mut self, pool: Option<PoolId>, slot: u32) {
         if let Some(pool) = pool {
             self.pool_size_deltas[pool] -= 1;

@@ -27,9 +27,9 @@ use rebalance::ZoneRebalancingState;
 pub enum CloudNotice {
     /// A node group launches the replacement for this instance, in this zone.
     Launches(NodeId, ZoneId),
-    /// A node pool launches an additional instance at this position, in this zone.
+    /// A node pool scales up by one instance. Holds the pool, the instance's zero-based index in it, and its zone.
     Grows(PoolId, u32, ZoneId),
-    /// The control plane's node group launches an additional instance at this position, in this zone.
+    /// The control plane scales up by one instance. Holds its zero-based index in the node group, and its zone.
     GrowsMasters(u32, ZoneId),
     /// An instance has booted. Its kubelet and any control-plane components start.
     MachineUp(NodeId),
@@ -63,12 +63,12 @@ pub enum CloudEvent {
     Grows {
         /// The node pool that launches the additional instance.
         pool: PoolId,
-        /// Position of the new instance in the pool.
+        /// Zero-based index of the new instance within its node pool.
         slot: u32,
     },
     /// The control plane's node group tries to launch an additional instance.
     GrowsMasters {
-        /// Position of the new instance in the node group.
+        /// Zero-based index of the new instance within the control plane's node group.
         slot: u32,
     },
     /// A rebooting instance finishes shutting down and boots again.
@@ -115,7 +115,8 @@ pub struct Cloud {
     extra_capacity: SurgeCapacityUsage,
     launches: InstanceLaunchState,
     health: InstanceHealth,
-    /// Instances in graceful node shutdown, with `None` for a termination or `Some(wipes the disk)` for a reboot.
+    /// Instances in graceful node shutdown. The flag is `None` if the instance is being terminated. For a reboot, it
+    /// says whether the disk will be wiped.
     shutting_down: Vec<(NodeId, Option<bool>)>,
     rebalancing: ZoneRebalancingState,
 }
@@ -141,7 +142,7 @@ impl Cloud {
         &self.instance_index
     }
 
-    /// Every instance, past or present, whose ordinal within its own node group is `slot`.
+    /// Every instance, past or present, whose zero-based index within its own node group is `slot`.
     fn instances_at_node_group_position(&self, slot: u32) -> impl Iterator<Item = &Instance> {
         self.instance_index.instances_with_node_group_index(slot).map(|node| &self.instances[node])
     }
@@ -156,8 +157,8 @@ impl Cloud {
         &self.pool_size_deltas
     }
 
-    /// An instance's stable name, which seeds its random samples: its node pool, its position in the pool, and how many
-    /// instances had that position before (`pool/slot/incarnation`).
+    /// An instance's stable name, which seeds its random delays. It combines the node pool, the instance's index in the
+    /// pool, and the number of earlier instances with that index (`pool/slot/incarnation`).
     pub fn name(&self, node: NodeId) -> Name {
         self.names[node]
     }
@@ -183,8 +184,8 @@ impl Cloud {
         self.instances[node].version = version;
     }
 
-    /// Describes the replacement for `node`, from its group's current template. Also returns how many instances have
-    /// held that position before.
+    /// Builds, but does not launch, the instance that replaces `node`, at the version of its node group's launch
+    /// template. Also returns how many earlier instances had the same index in the node group.
     pub fn successor(&self, node: NodeId) -> (Instance, u32) {
         let old = &self.instances[node];
         let same_place = |other: &&Instance| other.pool == old.pool && other.master == old.master;
@@ -198,8 +199,8 @@ impl Cloud {
         (Instance { version, label, detached: false, running: true, ..old.clone() }, incarnation)
     }
 
-    /// Describes an additional instance at `slot` of a node pool, from the pool's current template. Also returns how
-    /// many instances have held that position before.
+    /// Builds, but does not launch, a new instance with index `slot` in a node pool, at the version of the pool's
+    /// launch template. Also returns how many earlier instances of the pool had that index.
     pub fn grown(&self, pool: PoolId, slot: u32, group: &str) -> (Instance, u32) {
         let incarnation =
             self.instances_at_node_group_position(slot).filter(|other| other.pool == Some(pool)).count() as u32;
@@ -218,8 +219,8 @@ impl Cloud {
         self.launches.failed_launches()
     }
 
-    /// Describes an additional control-plane instance at `slot`, from the current template. Also returns how many
-    /// instances have held that position before.
+    /// Builds, but does not launch, a new control-plane instance with index `slot` in its node group, at the version of
+    /// the launch template. Also returns how many earlier control-plane instances had that index.
     pub fn grown_master(&self, master: MasterId, slot: u32, zone: ZoneId) -> (Instance, u32) {
         let same_place = |other: &&Instance| other.pool.is_none() && other.slot == slot;
         let incarnation = self.instances.iter().filter(same_place).count() as u32;
@@ -306,7 +307,7 @@ impl Cloud {
         }
     }
 
-    /// Requests an additional instance at position `slot` of a node pool.
+    /// Requests that a node pool scale up by one instance. `slot` is the new instance's zero-based index in the pool.
     pub fn grow(&mut self, pool: PoolId, slot: u32, ctx: &mut Ctx<'_>) {
         let name = Name::new("grown").part(pool.index() as u64).part(u64::from(slot));
         let wait = ctx.spec.pools[pool].machine.launch.sample(&mut ctx.draw(Purpose::Launch, name, ctx.now.nanos()));
@@ -314,7 +315,7 @@ impl Cloud {
         ctx.after(wait, Event::Cloud(CloudEvent::Grows { pool, slot }));
     }
 
-    /// Requests an additional instance at position `slot` of the control plane's node group.
+    /// Requests one more control-plane instance. `slot` is its zero-based index in the control plane's node group.
     pub fn grow_masters(&mut self, slot: u32, ctx: &mut Ctx<'_>) {
         let name = Name::new("grown-masters").part(u64::from(slot));
         let launch = ctx.spec.control_plane.machine.launch;

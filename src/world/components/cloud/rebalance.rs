@@ -26,8 +26,8 @@ pub(super) struct ZoneRebalancingState {
     scheduled_pools: Vec<PoolId>,
     /// Running instances that were taken out of their node groups.
     removed_instances: Vec<NodeId>,
-    /// For each node pool with a second node group, the first instance index that can belong to that group. It equals
-    /// the number of instances launched before the group was added.
+    /// For each node pool that has gained a second node group, the number of instances that the cluster had launched by
+    /// then. Only instances with at least this id can belong to the second group.
     second_group_first_index: BTreeMap<PoolId, usize>,
 }
 
@@ -62,7 +62,7 @@ impl Cloud {
         }
     }
 
-    /// First rebalancing step: launches an instance in the zone that has the fewest.
+    /// Starts rebalancing a node pool across zones by launching an instance in the zone with the fewest instances.
     pub(super) fn launch_in_smallest_zone(&mut self, pool: PoolId, ctx: &mut Ctx<'_>) {
         self.rebalancing.scheduled_pools.retain(|other| *other != pool);
         let Some(zone) = self.zone_to_rebalance_into(pool, ctx) else { return };
@@ -76,7 +76,7 @@ impl Cloud {
         ctx.after(ZONE_REBALANCE_REMOVAL_DELAY, Event::Cloud(CloudEvent::EvensOut(pool)));
     }
 
-    /// Second rebalancing step: takes an instance out of the zone that has the most.
+    /// Completes one zone rebalancing of a node pool by detaching an instance in the zone with the most instances.
     pub(super) fn remove_from_largest_zone(&mut self, pool: PoolId, ctx: &mut Ctx<'_>) {
         let policy = ctx.spec.pools[pool].group.scale_in;
         for node in instances_to_terminate(&self.instances, pool, policy, 1) {

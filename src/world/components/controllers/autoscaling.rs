@@ -178,8 +178,8 @@ impl HpaState {
         if self.recommendations.last().is_none_or(|(_, last)| *last != desired_replicas) {
             self.recommendations.push((now, desired_replicas));
         }
-        // A replica recommendation was last made one HPA sync period before the next entry in `history`. It expires one
-        // stabilization window after that.
+        // Returns when the HPA's replica recommendation at `index` leaves the scale-down stabilization window. The
+        // window counts from the last sync that made it, which is one sync period before the next entry in `history`.
         let expiry_of = |index: usize, history: &[(Time, u32)]| {
             history.get(index + 1).map(|(next, _)| {
                 Time::ZERO + (*next + SCALE_DOWN_STABILIZATION_WINDOW).since(Time::ZERO + HPA_SYNC_PERIOD)

@@ -22,7 +22,8 @@ pub(super) struct InstanceInfo {
     pub(super) volume_detach_hangs: bool,
 }
 
-/// A kind of controller write that does not go through a work queue.
+/// An API write that a controller sends directly, such as from a timer, instead of while reconciling an object from its
+/// work queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum NonWorkqueueWrite {
     MarkNodeUnknown,
@@ -38,12 +39,12 @@ pub(super) enum NonWorkqueueWrite {
     VolumeAttachDetach,
 }
 
-/// What a controller sent an API write for, as decoded from the token in the API server's response.
+/// Why a controller sent an API write. Determines which controller handles the API server's response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ApiWriteOrigin {
-    /// A write made while reconciling this work queue key.
+    /// A controller sent the write while reconciling this object from its work queue.
     Reconcile(ReconcileKey),
-    /// A write outside the work queues, concerning this node.
+    /// A controller sent the write directly, not from its work queue, for example to mark this node Unknown.
     Unqueued(NonWorkqueueWrite, NodeId),
 }
 
@@ -76,8 +77,9 @@ impl ControllerContext<'_> {
     pub(super) fn is_node_in_service(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
         self.cached_node(node, ctx).is_some() && !self.has_honored_out_of_service_taint(node, ctx)
     }
-    /// Sends a write whose response is decoded as [`ApiWriteOrigin::Reconcile`]. Controllers call
-    /// `Workqueue::send_write`, which also counts the write as in flight.
+    /// Sends an API write for the object `key` that a controller is reconciling, tagged as
+    /// [`ApiWriteOrigin::Reconcile`] to route the response. Controllers call `Workqueue::send_write`, which also counts
+    /// the write as in flight.
     pub(super) fn write_for_queue_key(&self, key: ReconcileKey, change: Change, ctx: &mut Ctx<'_>) {
         let (kind, index) = match key {
             ReconcileKey::Deployment(app) => (1, app.index()),
@@ -88,8 +90,8 @@ impl ControllerContext<'_> {
         };
         ctx.write(self.process.client, change, ReplyPolicy::Always(self.process.reply_to(kind, index)));
     }
-    /// Sends a write outside the work queues. Only a failure produces a response, which is decoded as
-    /// [`ApiWriteOrigin::Unqueued`].
+    /// Sends a controller's API write about `node` directly, bypassing the controller's work queue. The controller gets
+    /// a response only if the write fails; it is tagged as [`ApiWriteOrigin::Unqueued`].
     pub(super) fn write_for_node(&self, write: NonWorkqueueWrite, node: NodeId, change: Change, ctx: &mut Ctx<'_>) {
         let kind = match write {
             NonWorkqueueWrite::MarkNodeUnknown => 6,
@@ -104,8 +106,9 @@ impl ControllerContext<'_> {
     }
 }
 
-/// Decodes the kind and index of a request token created by [`ControllerContext::write_for_queue_key`] or
-/// [`ControllerContext::write_for_node`].
+/// Identifies the controller write that an API response belongs to. `kind` (the type of write) and `index` (the
+/// object's id) are the numbers that [`ControllerContext::write_for_queue_key`] or
+/// [`ControllerContext::write_for_node`] attached to the request.
 pub(super) fn decode_write_token(kind: u32, index: usize) -> Option<ApiWriteOrigin> {
     let node = NodeId::from_index(index);
     Some(match kind {

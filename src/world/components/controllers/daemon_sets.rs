@@ -169,7 +169,8 @@ impl DaemonSetState {
         let mut surplus = Vec::new();
         let mut creations_left = MAX_POD_WRITES_PER_SYNC;
         while let Some(node) = self.dirty_nodes.pop_first() {
-            // A drain evicts the per-node pods of some operators. Such a pod is recreated only after an uncordon.
+            // Per-node pods that an operator owns, such as a storage system's, are simulated as a DaemonSet, but a
+            // drain evicts them. Do not recreate them while the node is cordoned.
             let stays_drained =
                 |object: &NodeObject| object.unschedulable && ctx.store.is_daemon_set_evicted_by_drain(app);
             if manager.cached_node(node, ctx).is_none_or(stays_drained)

@@ -24,7 +24,7 @@ pub(super) struct DeploymentController {
 struct ObservedDeployment {
     replicas: u32,
     template_revision: u32,
-    /// Oldest first.
+    /// The Deployment's ReplicaSets, oldest first.
     replica_sets: Vec<ObservedReplicaSet>,
 }
 

@@ -24,7 +24,7 @@ use crate::world::purpose::Purpose;
 use crate::world::spec::{RolloutKind, WorkloadKind};
 use crate::world::store::{ApiError, Change, Component, ModifiedObject, Revision};
 
-/// The longest period of any controller's timer. The timers' random start offset is below this value.
+/// The longest period of any controller's periodic loop. A new leader starts its loops at a random offset below this.
 const LONGEST_CONTROLLER_LOOP_PERIOD: Span = Span::secs(20);
 
 #[derive(Clone, Debug)]
@@ -128,8 +128,8 @@ impl ControllerManager {
         }
         self.autoscaling.schedule_first_syncs(&manager, ctx);
         if ctx.spec.asks_about_leases() {
-            // Start the periodic node health checks now, because an admission webhook can block Lease renewals without
-            // the node lifecycle controller being notified.
+            // An admission webhook may reject node Lease renewals, and no simulation event reports that. Start the
+            // periodic node health checks now, so that they detect it.
             self.nodes.schedule_health_check_from(ctx.now, &manager, ctx);
         }
     }
@@ -371,8 +371,8 @@ impl ControllerManager {
         }
     }
 
-    /// Lets the controller worker that finished `finished_key` reconcile queued objects until one of them needs a
-    /// write.
+    /// Gives the controller worker that just reconciled `finished_key` the next objects in its work queue, one by one.
+    /// Stops when the queue is empty or the worker must wait for the response to an API write.
     fn reconcile_queued_keys(
         &mut self,
         mut finished_key: ReconcileKey,
@@ -422,7 +422,8 @@ impl ControllerManager {
         let manager = self.context(instances);
         match decode_write_token(kind, index) {
             Some(ApiWriteOrigin::Reconcile(key)) => self.on_write_result(key, result, &manager, ctx),
-            // A write outside the work queues needs no retry if it succeeded or its object no longer exists.
+            // A write that a controller sent directly, not from its work queue, needs no retry if it succeeded or its
+            // object no longer exists.
             Some(ApiWriteOrigin::Unqueued(..)) if result.is_ok() || result == Err(ApiError::NotFound) => {}
             Some(ApiWriteOrigin::Unqueued(write, node)) => match write {
                 NonWorkqueueWrite::MarkNodeUnknown => self.nodes.on_status_write_failed(node, false, &manager, ctx),

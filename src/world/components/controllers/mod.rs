@@ -102,7 +102,7 @@ pub enum ControllersEvent {
     JobGoesOn {
         /// The control-plane node of the leading controller manager.
         master: MasterId,
-        /// The pod set (the Job's equivalent of a ReplicaSet) that needs the replacement pod.
+        /// The Job that needs a replacement pod. A Job's pods are tracked like a ReplicaSet's, so it has a `SetId`.
         set: SetId,
     },
     /// The disruption controller rechecks pods whose eviction was granted but that have not been deleted.
@@ -214,7 +214,8 @@ impl Controllers {
     }
 
     /// Sets up the steady state at the start of a run: all controller managers are running, and `leader` leads with
-    /// synced caches and empty queues. Its first process (incarnation 0) must already hold the Lease.
+    /// synced caches and empty queues. The leader election Lease must already name `leader`'s initial process as its
+    /// holder.
     pub fn begin(&mut self, leader: MasterId, ctx: &mut Ctx<'_>) {
         self.election.init_with_leader(leader, ctx);
         let mut manager = ControllerManager::new(leader, &self.election, ctx);

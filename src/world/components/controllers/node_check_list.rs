@@ -17,8 +17,8 @@ impl NodeHealthCheckList {
         self.needs_check.set_membership(node, true);
     }
 
-    /// Prepares a node health check: a node no longer counts as known to be healthy if it was marked for checking or is
-    /// not in `renewing_lease`.
+    /// Moves nodes from the known-healthy set to the set that the next node health check examines: those already marked
+    /// for checking, and those that are not renewing their Lease (not in `renewing_lease`).
     pub(super) fn select_nodes_to_health_check(&mut self, renewing_lease: &IdSet<NodeId>) {
         for healthy in self.healthy_by_zone.iter_mut() {
             for word in 0..healthy.bit_word_count() {

@@ -25,7 +25,8 @@ struct NodeHealth {
     ready: Option<NodeReady>,
     /// Earliest start of the node's grace period: when a new leader started, or when a full zone disruption ended.
     earliest_grace_start: Time,
-    /// Whether the node should be tainted NoExecute. If taint-based eviction is off: whether its pods were deleted.
+    /// Whether the controller has decided to evict the node's pods: by adding the NoExecute taint or, if taint-based
+    /// eviction is off, by deleting them.
     wants_no_execute_taint: bool,
     /// Whether marking some of the node's pods not Ready failed. The next health check retries.
     retry_marking_pods: bool,

@@ -12,7 +12,7 @@ use crate::world::messages::event::Event;
 use crate::world::store::{Change, NodeReady};
 
 const POD_GC_PERIOD: Span = Span::secs(20);
-/// How long a Node must be missing before pod garbage collection removes its pods, in versions that wait.
+/// How long a Node must be missing before pod garbage collection removes its pods. Older versions do not wait.
 const ORPHANED_POD_QUARANTINE: Span = Span::secs(40);
 
 /// The pod garbage collector's state: for each node, when its orphaned pods are removed.

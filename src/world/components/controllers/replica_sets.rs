@@ -146,8 +146,9 @@ impl ReplicaSetController {
         false
     }
 
-    /// Stops expecting a watch event for the ReplicaSet's failed pod creation or, after a failed pod deletion, for all
-    /// of its deletions. The next sync picks the same pods to delete if they still exist.
+    /// After a failed API write, stops waiting for watch events that will never come: one expected pod creation or, if
+    /// the ReplicaSet was deleting pods, all expected deletions. The next sync deletes the same pods if they still
+    /// exist.
     pub(super) fn clear_expectations(&mut self, set: SetId) {
         let state = self.state_mut(set);
         if state.expected_deletions.is_empty() {

@@ -65,7 +65,8 @@ struct StatefulSetSync<'s, 'd, 'c> {
     app: AppId,
     /// The revision of the desired pod template.
     update_revision: SetId,
-    /// The pod template for ordinals below `partition`: the oldest, because a partitioned rollout never completes.
+    /// The StatefulSet's oldest revision, used for pods with an ordinal below `partition`. A partitioned rollout never
+    /// updates those pods.
     oldest_revision: SetId,
     queue: &'s mut Workqueue,
     manager: &'s ControllerContext<'d>,

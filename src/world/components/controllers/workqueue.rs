@@ -49,9 +49,9 @@ impl WorkqueueItemState {
 /// Whether an object is waiting for, or held by, a controller worker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ReconcileWorkerAssignment {
-    /// The object is neither waiting for a worker nor being reconciled.
+    /// The object is neither waiting for a controller worker nor being reconciled by one.
     Unassigned,
-    /// The object is waiting for a free worker, which will see all changes observed until then.
+    /// The object waits for a free controller worker. Its sync will cover all changes observed in the meantime.
     Queued,
     /// A worker of this controller is reconciling the object.
     Processing(ControllerKind),

@@ -73,8 +73,8 @@ pub(super) enum DiskWriteKind {
 /// Number of consecutive Raft log entries whose network and fsync delays are sampled in one batch.
 const LOG_ENTRIES_PER_DELAY_SAMPLE_BATCH: usize = 8;
 
-/// Cached replication delays to one member for consecutive log entries. Each random sample is seeded by its log index,
-/// so sampling early does not change results.
+/// Pre-sampled network and fsync delays for replicating a batch of consecutive Raft log entries to one etcd member.
+/// Each delay is seeded by its entry's log index, so sampling it in advance does not change results.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct ReplicationDelayCache {
     /// The leader and first log index for which the delays were sampled, or `None` if the cache is empty.

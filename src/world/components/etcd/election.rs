@@ -175,8 +175,9 @@ impl Etcd {
             RaftMessageKind::VoteResponse,
             vote_round_rng_key(VoteKind::Pre, campaign.term),
         );
-        // A pre-vote asks for the candidate's term plus one. A rejection carries the voter's term: the campaign ends if
-        // that is newer than the candidate's, and the rejection is ignored if it is older.
+        // A pre-vote request carries the candidate's term plus one, and a rejection carries the voter's term. The
+        // candidate counts a rejection from its own term, steps down on one from a newer term, and ignores one from an
+        // older term.
         let candidate_term = campaign.term - 1;
         if granted || term == candidate_term {
             let answer = EtcdEvent::Answered {
@@ -306,7 +307,7 @@ impl Etcd {
     }
 }
 
-/// Returns the key for sampling the network delays of one round of voting.
+/// Combines the Raft term and the kind of vote into a number that seeds the network delays of one voting round.
 fn vote_round_rng_key(vote_kind: VoteKind, term: Term) -> u64 {
     u64::from(term) * 4 + vote_kind as u64
 }

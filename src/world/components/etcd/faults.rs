@@ -110,7 +110,7 @@ impl Etcd {
         }
     }
 
-    /// Returns how often the member's process has started, or `None` if corrupt data keeps it from starting.
+    /// Returns how many times the etcd member's process has started, or `None` if corrupt data keeps it from starting.
     pub(crate) fn process_start_count_unless_corrupt(&self, member: MasterId) -> Option<u32> {
         self.members
             .get(member.0 as usize)

@@ -253,8 +253,8 @@ impl Etcd {
         let voters = self.history.voters_at_last_commit;
         let voting = self.members.iter().enumerate().filter(|(member, _)| voters & (1 << member) != 0);
         let disks = voting.filter(|(_, state)| holds(&state.log)).count();
-        // A committed entry must be on a majority of the voters' disks. This does not call the model's quorum code,
-        // which is under test.
+        // A committed entry must be on a majority of the voters' disks. The majority is computed here, independently of
+        // the simulated etcd's own quorum code, so that this check can catch bugs in that code.
         if disks <= voters.count_ones() as usize / 2 {
             return Err(RaftViolation::CommittedIsDurable { index, disks: disks as u32 });
         }

@@ -33,7 +33,7 @@ pub(super) struct ReplicationStream {
     /// When the leader last received a response from the follower. Heartbeats do not update this: it holds the time of
     /// the first response until the replication stream closes.
     pub(super) last_response_at: Time,
-    /// The highest acknowledged log index as of the last pruning of `acks`.
+    /// The highest log index that the follower had acknowledged when old entries were last removed from `acks`.
     pub(super) match_index: LogIndex,
     pub(super) acks: Vec<AppendAck>,
     /// Arrival time of the last entry sent. Later entries cannot arrive earlier, because delivery is in order.
@@ -106,7 +106,7 @@ pub(super) struct LeaderState {
     pub(super) streams: Vec<ReplicationStream>,
     /// The target of an ongoing leadership transfer. The leader drops proposals while this is set.
     pub(super) transfer_target: Option<u8>,
-    /// Generation of the leader's commit and quorum-check timers. Events with a different generation are ignored.
+    /// Incremented to cancel the leader's commit and quorum-check timers: events with an older value are ignored.
     pub(super) timer_generation: u32,
     /// The log index and time of the scheduled commit event, if there is one.
     pub(super) next_commit: Option<(LogIndex, Time)>,

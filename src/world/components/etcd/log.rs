@@ -43,7 +43,8 @@ pub(super) fn last_position_where<T>(items: &[T], predicate: impl Fn(&T) -> bool
     }
 }
 
-/// Removes the leading items for which `done` is true, but keeps the last such item and returns it.
+/// Trims a time-ordered list, such as of disk writes: drops the leading elements that are `done`, except the latest of
+/// them. Returns that element, or `None` if none is done.
 #[inline]
 pub(super) fn drop_done_items_except_latest<T: Copy>(items: &mut Vec<T>, done: impl Fn(&T) -> bool) -> Option<T> {
     let over = last_position_where(items, done)?;
@@ -138,8 +139,8 @@ impl RaftLog {
         drop_done_items_except_latest(&mut self.writes, |write| write.durable_at <= now);
     }
 
-    /// Extends this log to `upto` if `other` merely continues it in the same term, and returns whether it did. Records
-    /// no write times, so use it only for logs that never crash.
+    /// Extends this Raft log to index `upto` if `other` only adds entries of the same term, and returns whether it did.
+    /// The new entries count as already on disk, so use this only for the safety checks' copy of the committed log.
     #[inline]
     pub(super) fn extend_in_same_term(&mut self, other: &RaftLog, upto: LogIndex) -> bool {
         let goes_on = self.term_ranges == other.term_ranges && (self.last_index..=other.last_index).contains(&upto);
@@ -149,7 +150,7 @@ impl RaftLog {
         goes_on
     }
 
-    /// Treats all entries as durable by discarding their write times. Use it only for logs that never crash.
+    /// Treats all entries as already on disk. Use this only for the Raft safety checks' copy of the committed log.
     pub(super) fn clear_write_times(&mut self) {
         self.writes.clear();
     }

@@ -100,12 +100,13 @@ pub(super) struct Member {
     pub(super) election_timer_reset_at: Time,
     /// Number of ticks by which the election timer was fast-forwarded after startup.
     pub(super) fast_forwarded_ticks: u32,
-    /// When the election timer was fast-forwarded after startup. Only a timer reset from then on undoes that.
+    /// When this newly started member advanced its election timer to shorten its first timeout. A timer reset at or
+    /// after this time cancels the advance.
     pub(super) fast_forwarded_at: Time,
     pub(super) election_timeout_ticks: u32,
     /// Number of times the randomized Raft election timeout has been sampled in the current term.
     pub(super) timeout_sample_count: u32,
-    /// Generation of the election timer. A `Campaign` event with a different generation is ignored.
+    /// Incremented to cancel the member's election timer: a `Campaign` event with an older value is ignored.
     pub(super) timer_generation: u32,
     /// Ticks since the election timer was reset. Used only by tests that simulate every Raft tick (eager mode).
     pub(super) election_elapsed_ticks: u32,

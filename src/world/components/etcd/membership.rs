@@ -70,8 +70,8 @@ impl MembershipConfig {
     pub(super) fn voter_count(self) -> usize {
         self.voters.count_ones() as usize
     }
-    /// Returns the smallest value `v` such that `value_of(voter) <= v` for a quorum of voters, or `None` if there are
-    /// no voters.
+    /// Returns the smallest `v` such that a majority of voters have `value_of(voter) <= v`, or `None` without voters.
+    /// For example, given each voter's acknowledgement time, returns when a quorum has acknowledged.
     #[inline]
     pub(super) fn min_value_covering_quorum<T: Copy + Ord>(self, value_of: impl Fn(usize) -> T) -> Option<T> {
         let mut voting = self.voter_indices();

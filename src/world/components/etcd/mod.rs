@@ -280,7 +280,8 @@ impl Etcd {
     pub fn propose(&mut self, member: MasterId, request: RequestId, ctx: &mut Ctx<'_>) {
         self.catch_up_isolated_election_timers(ctx);
         self.accept_write(member.0 as usize, request, ctx);
-        // A write changes the leader or quorum status only if an isolated voter's election timer may have expired.
+        // A write does not itself change etcd's leader or quorum. But catching up the election timers above may have
+        // started a campaign at a voter that is cut off from its peers.
         if self.isolated_voters != 0 {
             self.report_status_changes(ctx);
         }

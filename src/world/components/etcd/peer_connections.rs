@@ -74,7 +74,8 @@ impl Etcd {
         }
     }
 
-    /// Schedules the vote requests of a reconnected candidate for when its own vote is persisted, if it is not yet.
+    /// When an etcd candidate reconnects while it is still writing its own vote to disk, schedules its vote requests
+    /// for when that write completes.
     fn resume_vote_requests(&self, member: usize, ctx: &mut Ctx<'_>) {
         let state = &self.members[member];
         let saved = state.hard_state_writes.last().map_or(ctx.now, |(_, durable)| *durable);

@@ -119,8 +119,8 @@ impl Etcd {
         }
     }
 
-    /// Transfers leadership on an operator's request, to `to` or by default to the longest-connected follower. Raft
-    /// aborts a transfer that takes longer than one election timeout. Source: etcd `raft/raft.go`,
+    /// Handles `etcdctl move-leader`: transfers leadership to `to`, or by default to the longest-connected follower.
+    /// Raft aborts a transfer that takes longer than one election timeout. Source: etcd `raft/raft.go`,
     /// `abortLeaderTransfer`.
     pub fn move_leader(&mut self, from: MasterId, to: Option<MasterId>, ctx: &mut Ctx<'_>) {
         self.catch_up_isolated_election_timers(ctx);
@@ -224,7 +224,8 @@ impl Etcd {
         self.schedule_at(look, event, ctx);
     }
 
-    /// Fast-forwards a newly started member's election timer to two ticks or less, plus the timeout's random part.
+    /// Shortens a newly started etcd member's first election timeout: advances its timer by the base election timeout
+    /// minus two Raft ticks.
     pub(super) fn fast_forward_election_timer(&mut self, member: usize, start_count: u32, ctx: &mut Ctx<'_>) {
         let ticks = self.settings.election_ticks.saturating_sub(2);
         let state = &mut self.members[member];

@@ -225,10 +225,10 @@ impl Etcd {
         at <= deadline
     }
 
-    /// Returns the earliest time at which the leader's own disk allows it to commit entry `index`. A Raft loop that is
-    /// blocked on its disk processes no commits (etcd `server/etcdserver/raft.go`, `start`: `Save` runs between two
-    /// `Ready` batches). Returns zero without a slow-disk fault, because the quorum's acknowledgements then arrive
-    /// later anyway.
+    /// Returns the earliest time at which the etcd leader's own disk lets it commit log entry `index`. With an injected
+    /// slow disk, that is when the leader has written the entry, because its Raft loop commits nothing while it waits
+    /// for the disk (etcd `server/etcdserver/raft.go`, `start`: `Save` runs between two `Ready` batches). Otherwise
+    /// returns zero, because the followers' acknowledgements arrive later anyway.
     fn leader_disk_allows_commit_at(&self, leader: usize, index: LogIndex) -> Time {
         let state = &self.members[leader];
         if state.min_fsync_latency == Span::ZERO { Time::ZERO } else { state.log.durable_at(index) }

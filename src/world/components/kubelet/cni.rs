@@ -15,7 +15,8 @@ use crate::world::messages::effects::Ctx;
 const SANDBOX_RETRY_INTERVAL: Span = Span::secs(10);
 
 impl Kubelets {
-    /// Whether the CNI plugin can set up a sandbox on this node: its pod is running, or it is not simulated as a pod.
+    /// Whether the CNI plugin can set up a pod sandbox on this node. True if the plugin's pod is running there, and
+    /// always true if the scenario has no CNI workload.
     pub(super) fn is_cni_available(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
         let is_plugin = |pod: PodId| ctx.spec.apps[ctx.store.pods().app(pod)].is_cni;
         let alive = |pod: PodId| self.workers.get(pod).is_some_and(|worker| worker.process_running);

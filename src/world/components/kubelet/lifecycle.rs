@@ -191,8 +191,8 @@ impl Kubelet {
     pub(super) fn mark_image_cached(&mut self, app: AppId) {
         self.cached_images.set_membership(app, true);
     }
-    /// Returns a key for random samples that differs for each kubelet process and container restart, and between the
-    /// startup and termination of a pod.
+    /// Returns a number that seeds the random durations of a pod's operations. It changes when the kubelet restarts,
+    /// when the container restarts and when the pod is deleted, so that each gets fresh durations.
     pub(super) fn pod_operation_rng_key(&self, worker: &PodWorker) -> u64 {
         u64::from(self.incarnation) << 32 | u64::from(worker.restarts) << 1 | u64::from(worker.is_deleted())
     }

@@ -63,8 +63,8 @@ pub enum KubeletNotice {
     RestartsStaticPods(NodeId),
     /// The node's container runtime is busy until the given time, which slows an etcd member on the same disk.
     RuntimeWorks(NodeId, Time),
-    /// A container runtime is starting or stopping pods until the given time. Sent only if all nodes share physical
-    /// CPUs, so that this work slows requests on every node.
+    /// A container runtime uses CPU to start or stop pods until the given time. Sent only if all nodes share one
+    /// machine's CPUs, in which case that work slows the workloads' requests on every node.
     ProcessorsWork(Time),
 }
 
@@ -119,7 +119,8 @@ pub enum KubeletEvent {
     Worker {
         /// The pod that the worker manages.
         pod: PodId,
-        /// The event is ignored unless this matches the pod worker's current generation.
+        /// The pod worker's count of stage changes when the event was scheduled. The event is ignored if it has
+        /// changed.
         generation: u32,
     },
     /// A PLEG relist detects that the state of this pod's container has changed.
@@ -133,7 +134,8 @@ pub enum KubeletEvent {
     Readiness {
         /// The probed pod.
         pod: PodId,
-        /// The event is ignored unless this matches the pod worker's current probe generation.
+        /// Identifies the pod's probe schedule. The event is ignored if its probes have since been rescheduled or
+        /// cancelled.
         generation: u32,
     },
     /// A container crashes because of an injected fault.
@@ -147,7 +149,8 @@ pub enum KubeletEvent {
     Liveness {
         /// The probed pod.
         pod: PodId,
-        /// The event is ignored unless this matches the pod worker's current probe generation.
+        /// Identifies the pod's probe schedule. The event is ignored if its probes have since been rescheduled or
+        /// cancelled.
         generation: u32,
     },
 }
@@ -157,8 +160,8 @@ pub enum KubeletEvent {
 pub struct Kubelets {
     nodes: IdVec<NodeId, Kubelet>,
     workers: PodWorkers,
-    /// Whether the nodes share physical CPUs, so that container runtime work on one node slows requests on all. True if
-    /// any workload has a service time for that case (`AppSpec::latency_busy`).
+    /// Whether all nodes share one machine's CPUs, so that starting or stopping pods on one node slows requests on all.
+    /// True if any workload specifies its request latency under such contention (`AppSpec::latency_busy`).
     models_cpu_contention: bool,
     /// Whether the CNI plugin is simulated as a workload with a pod on each node.
     has_cni_pods: bool,
@@ -343,7 +346,8 @@ impl Kubelets {
         }
     }
 
-    /// Advances a pod worker whose current stage has ended, unless the event's `generation` is outdated.
+    /// Moves a pod to its next startup or termination step when the current one ends. Does nothing if `generation`
+    /// shows that the event was scheduled for an earlier step.
     fn on_stage_finished(&mut self, pod: PodId, generation: u32, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get(pod).filter(|worker| worker.generation == generation) else {
             return;
@@ -373,7 +377,7 @@ impl Kubelets {
         }
     }
 
-    /// Moves the pod worker to `stage` for the time that the worker takes to begin its next sync of the pod.
+    /// Puts the kubelet's pod worker in `stage`, and schedules its next pod sync after a short random reaction delay.
     fn schedule_pod_sync(&mut self, pod: PodId, stage: PodWorkerStage, ctx: &mut Ctx<'_>) {
         self.enter_timed_stage(pod, stage, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
     }

@@ -31,7 +31,7 @@ impl ProbeSchedule {
 /// `pkg/kubelet/prober/worker.go`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ProbeState {
-    /// Probe attempts before this time are already counted in the run of consecutive equal results.
+    /// `consecutive_results` includes the probe attempts before this time. Later attempts are added on demand.
     counted_until: Time,
     /// Number of consecutive probe attempts with the same result.
     consecutive_results: u32,
@@ -93,7 +93,8 @@ impl ProbeState {
         }
     }
 
-    /// Returns how many of the latest counted attempts in a row had the result that the next attempt will have.
+    /// Returns the length of the streak of equal probe results that the next attempt will extend, or 0 if the next
+    /// attempt will have the opposite result.
     fn matching_results(self) -> u32 {
         if self.last_succeeded == self.next_succeeds { self.consecutive_results } else { 0 }
     }

@@ -132,7 +132,8 @@ impl Kubelets {
         }
     }
 
-    /// Schedules, for each of the pod's probes, the next threshold crossing that would change the container's state.
+    /// Schedules an event for when each of the pod's probes will reach its success or failure threshold, if that would
+    /// change the container's readiness, complete its startup or restart it.
     fn schedule_probe_thresholds(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         worker.probe_generation = worker.probe_generation.wrapping_add(1);

@@ -9,8 +9,8 @@ use crate::world::purpose::Purpose;
 use crate::world::store::{ApiError, Change, NodeReady, Revision};
 
 const NODE_REGISTER_REQUEST_TOKEN: u32 = u32::MAX;
-/// Request token that identifies a Node status update. Tokens other than this and `NODE_REGISTER_REQUEST_TOKEN` are pod
-/// ids.
+/// Tags a kubelet's API request as a Node status update, so that the kubelet can recognize the response. Other requests
+/// are tagged with `NODE_REGISTER_REQUEST_TOKEN` or a pod id.
 pub(super) const NODE_STATUS_REQUEST_TOKEN: u32 = u32::MAX - 1;
 
 impl Kubelets {

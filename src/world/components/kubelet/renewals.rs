@@ -32,9 +32,9 @@ impl Kubelets {
             return;
         }
         ctx.write(kubelet.client, Change::Renew { node }, ReplyPolicy::Never);
-        // Also correct a wrong NotReady condition now, because the kubelet's node status loop has the same period as
-        // its Lease renewals. Source: kubelet `pkg/kubelet/kubelet_node_status.go`, `syncNodeStatus`,
-        // nodeStatusUpdateFrequency.
+        // If the node is healthy but its Node object says NotReady, correct that now: the real kubelet syncs the node
+        // status as often as it renews its Lease. Source: kubelet `pkg/kubelet/kubelet_node_status.go`,
+        // `syncNodeStatus`, nodeStatusUpdateFrequency.
         if self.nodes[node].is_initialized() && self.is_ready_node_shown_as_not_ready(node, ctx.store.revision(), ctx) {
             self.send_node_status(node, ctx);
         }

@@ -11,7 +11,7 @@ use crate::world::purpose::Purpose;
 /// Initial and maximum restart backoff, which doubles after each failure. Source: `pkg/kubelet/kubelet.go`
 /// backOffPeriod, MaxContainerBackOff. The first restart is immediate (`kuberuntime_manager.go` doBackOff).
 const CONTAINER_RESTART_BACKOFF: (Span, Span) = (Span::secs(10), Span::secs(300));
-/// Number of backoff steps after which the restart backoff has reached its maximum.
+/// The container restart backoff doubles with each failure, and reaches its maximum after this many backoffs.
 const MAX_RESTART_BACKOFF_STEPS: u8 = 6;
 /// The restart backoff resets after this long without a failure (twice the maximum backoff). Source: client-go
 /// `util/flowcontrol/backoff.go` hasExpired.

@@ -10,9 +10,9 @@ use crate::world::messages::effects::{Ctx, Notice};
 /// Estimate: one run of `runc kill` and one of `runc delete`.
 pub(super) const CONTAINER_KILL_DURATION: Span = Span::millis(50);
 
-/// Whether the container runtime writes to disk (sandboxes, snapshots, layers, container state) during the whole of
-/// `stage`. Shorter writes are recorded separately, for pod cleanup and for killing a container. A preStop hook writes
-/// almost nothing.
+/// Whether the container runtime writes to disk throughout this stage of a pod's lifecycle, as when it creates a
+/// sandbox or pulls an image. The brief writes for killing a container and cleaning up a pod are recorded separately. A
+/// preStop hook writes almost nothing.
 fn stage_writes_to_disk(stage: PodWorkerStage) -> bool {
     match stage {
         PodWorkerStage::CreatingSandbox

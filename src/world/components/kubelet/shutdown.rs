@@ -31,7 +31,7 @@ impl Kubelets {
         self.finish_node_shutdown_if_pods_stopped(node, ctx);
     }
 
-    /// During graceful node shutdown, lets the machine proceed once no non-critical pod is still running.
+    /// During graceful node shutdown, lets the machine continue shutting down once all non-critical pods have stopped.
     pub(super) fn finish_node_shutdown_if_pods_stopped(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let delays_shutdown = |pod: &PodId| self.pod_delays_node_shutdown(*pod, ctx);
         if self.nodes[node].shutting_down && !self.nodes[node].pods.iter().any(delays_shutdown) {

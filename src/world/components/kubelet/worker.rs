@@ -44,7 +44,7 @@ pub(super) struct PodWorker {
     pub(super) node: NodeId,
     /// Incremented when the pod worker changes stage, so that events scheduled for an earlier stage are ignored.
     pub(super) generation: u32,
-    /// Current generation of probe events. Events with another generation are stale and ignored.
+    /// Incremented when the pod's probes are rescheduled or cancelled, so that earlier probe events are ignored.
     pub(super) probe_generation: u32,
     pub(super) grace_ms: u32,
     /// When the current kubelet process first handled the pod. Probe timers start at this time.
@@ -173,7 +173,8 @@ impl PodWorker {
     pub(super) fn set_grace_period(&mut self, grace: Span) {
         self.grace_ms = grace.as_millis_u32();
     }
-    /// Moves to `stage` and invalidates any pending stage event. Returns the generation for the next stage event.
+    /// Moves the pod worker to `stage` and cancels the event that would have ended the previous stage. Returns the
+    /// counter value that the new stage's event must carry to be accepted.
     pub(super) fn enter_stage(&mut self, stage: PodWorkerStage) -> u32 {
         self.stage = stage;
         self.generation = self.generation.wrapping_add(1);

@@ -140,7 +140,8 @@ impl CompactPodWorker {
         }
         normalized.readiness =
             discard_irrelevant_probe_history(worker.readiness, app.readiness.map(|probe| probe.successes), now);
-        // Pass a success threshold of 0 for the liveness probe, because past successes do not affect when it fails.
+        // Any number of liveness probe successes is equivalent, because only failures matter. So use a success
+        // threshold of 0.
         normalized.liveness = discard_irrelevant_probe_history(worker.liveness, app.liveness.map(|_| 0), now);
         let compact = CompactPodWorker {
             added_at: worker.added_at,

@@ -14,8 +14,8 @@ use crate::world::messages::fact::Fact;
 use crate::world::spec::ReplicatedApp;
 use crate::world::store::PdbDecision;
 
-/// The fewest members for which an operator limits the eviction of followers. Source: cloudnative-pg
-/// `pkg/specs/poddisruptionbudget.go`.
+/// A database operator creates a PodDisruptionBudget for followers only if the database has at least this many
+/// instances. Source: cloudnative-pg `pkg/specs/poddisruptionbudget.go`.
 const MIN_MEMBERS_FOR_FOLLOWER_PDB: usize = 3;
 
 /// One member of a replicated application, such as a database instance. It outlives the pods that run it.
@@ -48,8 +48,9 @@ impl ReplicatedAppMember {
         self.process.is_some_and(|process| process.in_sync_at.is_none())
     }
 
-    /// Whether the member's data is in sync and its pod has been Ready since it started. Voting members sync quickly,
-    /// so the readiness probe is the better estimate of when they can vote again.
+    /// Whether this member of a replicated application has in-sync data and its pod has been Ready at least once since
+    /// it started. Used to estimate when a restarted voter can vote again: voters sync quickly, so readiness is the
+    /// better signal.
     fn is_in_sync_and_has_been_ready(&self) -> bool {
         self.is_in_sync() && self.process.is_some_and(|process| process.has_been_ready)
     }
@@ -146,8 +147,8 @@ impl AppMembers {
         let first = self.0.iter().position(|member| member.app == object.app);
         let by_ordinal = first.zip(ctx.store.index_of(pod)).map(|(first, ordinal)| first + ordinal as usize);
         let Some(index) = by_ordinal.into_iter().chain(0..self.0.len()).find(is_vacant) else { return };
-        // A restarted member catches up only if another member has in-sync data. Otherwise the application accepted no
-        // writes while the member was down.
+        // A restarted member needs time to catch up only if another member has in-sync data. If none has, the
+        // application accepted no writes in the meantime, so the member has missed nothing.
         let has_source = self.0.iter().any(|member| member.holds_data && member.is_in_sync());
         let is_behind = ctx.now > Time::ZERO && self.0[index].holds_data && has_source;
         let catch_up = if is_behind { sampler.sample_duration(&application.catch_up_time, ctx) } else { Span::ZERO };
@@ -165,8 +166,9 @@ impl AppMembers {
         stays_up: impl Fn(&ReplicatedAppMember) -> bool,
     ) -> Option<QuorumCount> {
         let voters = self.0.iter().filter(|member| member.is_voter);
-        // If the application requires a minimum of in-sync data copies, its voting members replicate only metadata.
-        // Metadata syncs quickly, so a voter counts as soon as its process runs.
+        // If the application requires a minimum number of in-sync data copies, its voters replicate only metadata,
+        // which syncs quickly. A voter then counts as soon as its process runs; otherwise it must be in sync and have
+        // been Ready.
         let can_vote = |member: &&ReplicatedAppMember| {
             if application.min_in_sync > 0 { member.process.is_some() } else { member.is_in_sync_and_has_been_ready() }
         };
@@ -175,8 +177,8 @@ impl AppMembers {
         (all > 0).then_some(QuorumCount { up, needed: all / 2 + 1 })
     }
 
-    /// Counts the in-sync copies of the data that has the fewest, and how many copies the application requires. `None`
-    /// if it requires no minimum.
+    /// Returns how many copies of the application's data are in sync in the worst case, where every unavailable member
+    /// holds a copy of the same data, and how many are required. `None` if the application requires no minimum.
     fn in_sync_copy_quorum(
         &self,
         application: &ReplicatedApp,
@@ -211,9 +213,9 @@ impl AppMembers {
         application.workloads().flat_map(|app| ctx.store.pods_of(app)).filter(is_lagging).count() as u32
     }
 
-    /// Decides which pods the role-based PodDisruptionBudgets protect. Source: cloudnative-pg
-    /// `pkg/specs/poddisruptionbudget.go`: one PDB has `minAvailable: 1` for the primary, and another requires the
-    /// number of instances minus two for the followers.
+    /// Decides which pods are protected from eviction if an operator keeps one PodDisruptionBudget for the primary
+    /// (`minAvailable: 1`) and one for the followers (`minAvailable` is the number of instances minus two). Source:
+    /// cloudnative-pg `pkg/specs/poddisruptionbudget.go`.
     pub(super) fn pdb_decisions_by_role(
         &self,
         pods: &[PodId],

@@ -24,8 +24,8 @@ use crate::world::spec::{EvictionHook, EvictionHookResponse, PodHealth, Replicat
 use crate::world::store::ApiError;
 use application::ReplicatedAppState;
 
-/// Reserved actor id that marks an `Event::Actor` as a timer of a Kubernetes operator, because a new `Event` variant
-/// would break the public API. There is one timer per replicated application, then one per eviction webhook.
+/// Operators schedule their timers as `Event::Actor` events with this reserved id, because a new `Event` variant would
+/// break the public API. There is one timer per replicated application, followed by one per eviction webhook.
 pub(crate) const OPERATOR_TIMER_ACTOR_ID: ActorId = ActorId(u32::MAX / 2);
 
 /// How many members or copies count towards a quorum (`up`), and how many the quorum requires (`needed`).
@@ -94,7 +94,7 @@ pub(crate) struct Operators {
     intercepted_pods: Vec<Vec<PodId>>,
     /// The pod evictions that admission webhooks have denied, as (webhook, pod).
     pub(crate) denied_evictions: BTreeSet<(WebhookId, PodId)>,
-    /// The last scheduled time of each timer: one per replicated application, then one per eviction webhook.
+    /// When each operator timer was last set to fire: one per replicated application, then one per eviction webhook.
     timers: Vec<Option<Time>>,
 }
 
@@ -126,10 +126,11 @@ impl Operators {
         }
     }
 
-    /// Lets each eviction webhook see the eviction of `pod`, except those in `failed`, which could not be called.
+    /// Passes the eviction of `pod` to the operators' admission webhooks that intercept it. Skips the webhooks in
+    /// `failed`, which the API server could not reach.
     ///
     /// # Errors
-    /// The status with which a webhook denies the eviction.
+    /// The API error with which a webhook denies the eviction.
     pub(crate) fn review_eviction(
         &mut self,
         pod: PodId,
@@ -164,8 +165,8 @@ impl Operators {
         self.set_timer(self.applications.len() + hook_index, at, ctx);
     }
 
-    /// Runs one reconciliation of the operator whose webhook, number `hook_index`, intercepts pod evictions. Returns a
-    /// pod that someone tried to evict and that the operator can now safely delete, if any.
+    /// Runs one reconciliation of the operator that owns the eviction webhook at `hook_index`. Returns a pod whose
+    /// eviction the webhook intercepted and that the operator can now safely delete, if any.
     pub(crate) fn reconcile_intercepted_evictions(&mut self, hook_index: usize, ctx: &mut Ctx<'_>) -> Option<PodId> {
         self.intercepted_pods[hook_index].retain(|pod| ctx.store.pods().now(*pod).is_live());
         if !self.intercepted_pods[hook_index].is_empty() {

@@ -180,8 +180,9 @@ impl ReplicatedVolumes {
         }
     }
 
-    /// The nodes whose storage pod stays protected by a PodDisruptionBudget even when the node is cordoned: those where
-    /// a pod uses a volume, and those with a volume copy that the drain policy `policy` protects.
+    /// Returns the nodes whose storage pod (such as a Longhorn instance manager) keeps its PodDisruptionBudget after a
+    /// cordon, blocking the drain: nodes where a pod uses a volume, or with a volume copy that the drain `policy`
+    /// protects.
     fn nodes_needing_pdb_while_cordoned(
         &self,
         policy: LastVolumeCopyPolicy,
@@ -197,8 +198,8 @@ impl ReplicatedVolumes {
             LastVolumeCopyPolicy::Allow => false,
         };
         let holding = self.copies_by_volume.iter().filter(is_protected).flatten().filter(|copy| copy.is_healthy());
-        // Count the pods that use the volumes, except DaemonSet pods. A drain never evicts those, so keeping a node's
-        // PodDisruptionBudget for them would block the drain forever.
+        // Find the pods that use the volumes. Skip DaemonSet pods: a drain never evicts them, so keeping the storage
+        // pod's PodDisruptionBudget until they are gone would block the drain forever.
         let volume_users = application.node_storage.iter().flat_map(|storage| &storage.used_by);
         let pods = volume_users.filter(|app| !ctx.spec.apps[**app].is_daemon()).flat_map(|app| ctx.store.pods_of(*app));
         holding.map(|copy| copy.node).chain(pods.filter_map(|pod| ctx.store.pods().now(*pod).node)).collect_set()

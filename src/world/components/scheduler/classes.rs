@@ -53,7 +53,7 @@ impl NodeScoreCache {
         NodeScoreCache { classes, class_index_by_app: of_app, taint_weight, refresh_count: 0 }
     }
 
-    /// Marks a node's cached score as stale for every class of pods.
+    /// Marks a node's cached scheduler scores as stale for all workloads, so that they are recomputed on next use.
     pub(super) fn invalidate_node(&mut self, node: NodeId) {
         for class in self.classes.iter_mut().filter(|class| !class.stale_node_set.contains(node)) {
             class.stale_node_set.set_membership(node, true);
@@ -66,7 +66,7 @@ impl NodeScoreCache {
         &self.classes[self.class_index_by_app[app]]
     }
 
-    /// Rescores the nodes that changed since they were last scored for pods like this workload's.
+    /// Recomputes this workload's cached scheduler score for each node that has changed since it was last scored.
     pub(super) fn refresh_scores(
         &mut self,
         app: AppId,
@@ -83,8 +83,8 @@ impl NodeScoreCache {
             {
                 return None;
             }
-            // Nodes without a PreferNoSchedule taint get a higher scheduler score. Source: `tainttoleration.go`,
-            // normalised in reverse.
+            // Nodes without a PreferNoSchedule taint get the maximum taint score, and nodes with one get zero. Source:
+            // `tainttoleration.go`.
             let taint_score = i32::from(!cached_node.prefer_no_schedule) * MAX_NODE_SCORE as i32 * self.taint_weight;
             Some(node_resource_score(workload, cached_node, node_info) + taint_score)
         };

@@ -85,8 +85,8 @@ impl<'a> PodSchedulingFilters<'a> {
             .or_else(by_other_pods)
     }
 
-    /// Counts the nodes that each scheduler filter rejects, to explain why the pod is unschedulable. Nodes that exist
-    /// only in the simulation, and that a real scheduler would not see, are left out.
+    /// Counts the nodes that each scheduler filter rejects, to explain why the pod is unschedulable. Omits nodes that a
+    /// real scheduler would not see, such as those of a managed control plane.
     pub(super) fn unschedulable_reasons(&self) -> Unschedulable {
         let mut reasons = Unschedulable { volume: self.volume.zone, ..Unschedulable::default() };
         let is_visible =

@@ -20,7 +20,7 @@ use crate::world::purpose::Purpose;
 use crate::world::spec::AppSpec;
 use crate::world::store::{Change, ModifiedObject, PodObject, Revision};
 
-/// Tag in a scheduler's API request token that marks the request as a pod binding.
+/// Tags a scheduler's API request as a pod binding, so that the scheduler can recognize the response.
 const BIND_REQUEST_KIND: u32 = 1;
 /// The first Kubernetes minor version in which a Node update retries only the unschedulable pods that may fit that
 /// node. Source: `pkg/scheduler/eventhandlers.go`, `preCheckForNode`; queueing hints replace it from 1.32.

@@ -126,7 +126,7 @@ impl Schedulers {
     }
 
     /// Starts all schedulers at the beginning of a run, with `leader` leading and its cache filled. The initial pods
-    /// must already be placed, and the leader's first process (incarnation 0) must hold the Lease.
+    /// must already be placed, and the leader election Lease must name `leader`'s initial process as its holder.
     pub fn begin(&mut self, leader: MasterId, ctx: &mut Ctx<'_>) {
         self.initial_scheduler = None;
         self.election.init_with_leader(leader, ctx);

@@ -29,7 +29,7 @@ const MIN_FEASIBLE_NODES_PERCENT: usize = 5;
 const NODES_PER_PERCENT_FEWER_NODES_SCORED: usize = 125;
 /// Weight of the topology spread score. Source: `algorithmprovider/registry.go`.
 const TOPOLOGY_SPREAD_WEIGHT: i32 = 2;
-/// Soft default constraints: `maxSkew` 3 over hosts and 5 over zones. Source: `podtopologyspread/plugin.go`.
+/// `maxSkew` over nodes in kube-scheduler's default topology spread constraints. Source: `podtopologyspread/plugin.go`.
 const DEFAULT_HOST_MAX_SKEW: u32 = 3;
 const DEFAULT_ZONE_MAX_SKEW: u32 = 5;
 
@@ -51,8 +51,8 @@ pub(super) struct NodePicker {
     next_start_index: usize,
     /// The feasible nodes, narrowed to the best-scoring ones at the end of a scheduling decision.
     feasible: Vec<NodeBitmask>,
-    /// Buffer of the nodes that can still be picked. For each block of 64 node ids and each topology spread score, it
-    /// holds the feasible nodes whose other scores are highest.
+    /// Reusable buffer of the nodes that may get the highest total score. Feasible nodes are grouped by block of 64
+    /// node ids and by topology spread score, and only each group's best-scoring nodes are kept.
     candidates: Vec<EqualScoreNodes>,
     /// Topology spread scores, indexed by zone and by the number of the workload's non-terminating pods on the node.
     spread_scores: Vec<TopologySpreadScore>,
@@ -76,7 +76,7 @@ struct EqualScoreNodes {
 /// non-terminating pods.
 #[derive(Clone, Copy, Debug, Default)]
 struct TopologySpreadScore {
-    /// Whether this score applies to any node that can take the pod.
+    /// Whether any node with this zone and pod count can take the pod. If not, the score is not computed.
     fits: bool,
     cost: f64,
     score: i32,
@@ -144,8 +144,9 @@ impl NodePicker {
         for mut positions in [start..order.len(), 0..start] {
             let mut step = 0;
             while !positions.is_empty() {
-                // Checking only `still_needed` nodes at a time can never find too many feasible nodes. A larger step is
-                // faster when few nodes fit, but must be undone if it completes the search.
+                // The search must stop at exactly `enough` feasible nodes. Checking `still_needed` nodes at once cannot
+                // overshoot. A larger batch is faster when few nodes fit, but if it finds enough, it is discarded and
+                // retried smaller.
                 let (still_needed, len_before) = (enough - found, self.feasible.len());
                 step = step.max(still_needed).min(positions.len());
                 let newly_found =
@@ -230,7 +231,8 @@ impl NodePicker {
 mod tests {
     use super::*;
 
-    /// `numFeasibleNodesToFind`: 100 % below 100 nodes, then 50 - n/125 percent, 5 at least, and never under 100 nodes.
+    /// kube-scheduler's `numFeasibleNodesToFind` looks for (50 - nodes/125) percent of the nodes, but at least 5% and
+    /// at least 100 nodes. Below 100 nodes, it searches all of them.
     #[test]
     fn the_number_of_feasible_nodes_to_find_matches_kube_scheduler() {
         for (nodes, want) in [(0, 0), (99, 99), (100, 100), (200, 100), (500, 230), (1000, 420), (6000, 300)] {

@@ -4,15 +4,15 @@ use crate::base::Id;
 use crate::base::id_set::{IDS_PER_BITSET_WORD, word_index_and_bit_mask};
 use crate::world::ids::{NodeId, ZoneId};
 
-/// The most common values of a workload's pod counts on one node, as (all pods, non-terminating pods). Each node stores
-/// a 2-bit index into this array. Index 3 means that the node has other counts.
+/// The three most common (total, non-terminating) pod counts of a workload on a node: no pod, one non-terminating pod,
+/// and one terminating pod. Each node stores a 2-bit index into this array; 3 means that it has several pods.
 const COMMON_PER_NODE_POD_COUNTS: [(u32, u32); 3] = [(0, 0), (1, 1), (1, 0)];
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct WorkloadPodCounts {
-    /// For each node, a 2-bit index into [`COMMON_PER_NODE_POD_COUNTS`], stored as [low bits, high bits] for every 64
-    /// nodes. Scheduling a pod reads hundreds of nodes, most with at most one pod of the workload, so bitmasks are
-    /// fast.
+    /// The workload's pod count on each node, as a 2-bit index into [`COMMON_PER_NODE_POD_COUNTS`]. Each element covers
+    /// 64 nodes: one word holds their low bits and the other their high bits. This lets the scheduler process 64 nodes
+    /// at a time, since most have at most one of the workload's pods.
     common_count_indices: Vec<[u64; 2]>,
     /// The workload's (total, non-terminating) pod counts on each node that has more than one of its pods, sorted by
     /// node.
@@ -31,8 +31,8 @@ impl WorkloadPodCounts {
         let common_index = usize::from(low & bit != 0) + 2 * usize::from(high & bit != 0);
         COMMON_PER_NODE_POD_COUNTS.get(common_index).copied().unwrap_or_else(|| self.pod_counts_of_multi_pod_node(node))
     }
-    /// Groups the nodes in `node_mask`, a bitmask over the `block_index`-th block of 64 node ids, by their number of
-    /// the workload's non-terminating pods. Calls `visit` with each group's bitmask and pod count.
+    /// Groups up to 64 nodes by how many non-terminating pods of the workload they run, and calls `visit` with each
+    /// group's bitmask and pod count. Bit `i` of `node_mask` selects the node with id `64 * block_index + i`.
     #[inline]
     pub(super) fn group_nodes_by_pod_count(&self, block_index: usize, node_mask: u64, mut visit: impl FnMut(u64, u32)) {
         let [low, high] = self.common_count_indices.get(block_index).copied().unwrap_or_default();
@@ -73,7 +73,7 @@ impl WorkloadPodCounts {
     pub(super) fn remove_pod(&mut self, node: NodeId, zone: ZoneId, non_terminating: bool) {
         self.adjust_pod_counts(node, zone, -1, -i32::from(non_terminating));
     }
-    /// Records that a pod on a node is now terminating or, if `non_terminating`, no longer is.
+    /// Updates the counts when a pod on `node` starts terminating (`non_terminating` is false), or the reverse.
     pub(super) fn set_pod_non_terminating(&mut self, node: NodeId, zone: ZoneId, non_terminating: bool) {
         self.adjust_pod_counts(node, zone, 0, if non_terminating { 1 } else { -1 });
     }

@@ -93,8 +93,8 @@ impl NodeSearchOrder {
         }
         let (mut round, mut remaining) = (0, position);
         loop {
-            // Each round of the search visits one node per zone, so all rounds have the same length until a zone runs
-            // out of nodes. Skip those rounds at once.
+            // The scheduler searches in rounds, taking one node from each zone that has any left. Rounds have equal
+            // length until the smallest remaining zone runs out, so skip all of those rounds in one step.
             let unfinished_zones = self.zone_sizes().filter(|size| *size > round);
             let (zones_per_round, until) = unfinished_zones
                 .fold((0, usize::MAX), |(zones_per_round, until), size| (zones_per_round + 1, until.min(size)));
@@ -109,8 +109,8 @@ impl NodeSearchOrder {
         }
     }
 
-    /// Picks one node from `blocks`. `pick_index` gets the number of nodes and returns which to pick, counted in the
-    /// scheduler's search order from position `start`.
+    /// Returns one of the nodes in `blocks`. `pick_index` receives their count and returns an index `k`; the result is
+    /// the `k`-th of them in the scheduler's node search order, starting at `start` and wrapping around.
     pub(super) fn pick_node_in_search_order(
         &self,
         blocks: &mut Vec<NodeBitmask>,
@@ -132,8 +132,8 @@ impl NodeSearchOrder {
             0
         };
         while blocks.len() > 1 {
-            // Quickselect: take the middle node of one zone as the pivot, and keep only the nodes on the side of the
-            // search order that has the wanted node.
+            // Find the node with the wanted rank in the scheduler's search order by quickselect: use the middle node of
+            // one zone as the pivot, and discard the nodes on the wrong side of it.
             let of_zone = || (0..blocks.len()).filter(|place| blocks[*place].zone == blocks[0].zone);
             let half = of_zone().nth(of_zone().count() / 2)?;
             let middle = blocks[half];
@@ -155,8 +155,8 @@ impl NodeSearchOrder {
         blocks.first()?.nodes().nth(left)
     }
 
-    /// Returns the bits of the nodes in `block` that come, in the scheduler's search order, before the node at index
-    /// `round` within `zone`.
+    /// Returns the bitmask of the nodes in `block` that the scheduler searches before a given node. That node is number
+    /// `round` (from 0) among the nodes of `zone`.
     #[inline]
     fn mask_of_nodes_searched_before(&self, block: NodeBitmask, round: usize, zone: ZoneId) -> u64 {
         let Some(first) = self.zones[block.zone].nodes.get(round + usize::from(block.zone < zone)) else {

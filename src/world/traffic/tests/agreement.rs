@@ -53,14 +53,15 @@ fn assert_simulation_modes_agree(compare_variances: bool, change: impl Fn(&mut S
     for (index, (counted, simulated)) in counts.into_iter().zip(calls).enumerate() {
         let error = libm::sqrt((counted.1 + simulated.1) / f64::from(SEEDS_PER_TRAFFIC_MODE));
         let z_score = (counted.0 - simulated.0) / error.max(1e-9);
-        // The two modes' means may differ by 3.5 standard errors. With 24 such comparisons, one run in 90 fails by
-        // chance.
+        // Counting requests per time interval and simulating each one may give means that differ by 3.5 standard
+        // errors. With 24 such comparisons, one test run in 90 fails by chance.
         assert!(z_score.abs() < 3.5, "means of {index}: {counted:?} against {simulated:?}, z = {z_score}");
         if !compare_variances {
             continue;
         }
-        // Compare the two modes' sample variances by their ratio. For n Poisson counts, a sample variance has a
-        // relative variance of (1/mean + 2)/(n-1). The tolerance doubles that for heavier tails.
+        // Compare the variances from counting requests per time interval and from simulating each one, by their ratio.
+        // For n Poisson counts, a sample variance has a relative variance of (1/mean + 2)/(n-1). The tolerance doubles
+        // that for heavier tails.
         let variance_ratio = counted.1.max(0.05) / simulated.1.max(0.05);
         let of_one = |mean: f64| 1.0 / mean.max(0.05) + 2.0;
         let tolerance =

@@ -15,7 +15,8 @@ fn cut_network_link(harness: &mut Harness) {
     harness.sync_kube_proxy_on_client_node(48_000);
 }
 
-/// Returns the numbers of requests lost and sent by `millis`. A rate change event makes the model count them.
+/// Returns the numbers of requests lost and sent by `millis`. The traffic model updates its totals only when something
+/// changes, so this forces an update with a rate change event.
 fn lost_and_sent_counts(harness: &mut Harness, millis: u64) -> (u64, u64) {
     harness.run_until(millis);
     let group = crate::world::traffic::TrafficEvent::RateTurns { group: GroupId(0) };

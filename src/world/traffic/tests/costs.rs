@@ -45,7 +45,8 @@ fn an_unchanged_workload_schedules_no_events_at_any_request_rate() {
 fn requests_are_not_counted_until_a_change_affects_their_clients() {
     let mut harness = Harness::new(spec_with_one_group(|_, _| {}), 1, 4);
     let sent = |harness: &Harness| harness.traffic.ledgers().iter().map(|ledger| ledger.sent).sum::<u64>();
-    // The client's kube-proxy rules do not list the new pod yet, so adding it must not trigger request counting.
+    // Request totals are updated only when a change affects the client. The new pod does not, because the client's
+    // kube-proxy rules do not list it yet.
     harness.add_ready_pod(0, 20_000);
     harness.run_until(30_000);
     assert_eq!(sent(&harness), 0);

@@ -14,7 +14,8 @@ fn run_pod_deletion(spec: Spec, seed: u64, rule_update_lag_ms: u64) -> RequestTo
     harness.finish_run_at(60_000)
 }
 
-/// Runs a pod that closes its idle keep-alive connections 5 s after kube-proxy has removed its endpoint.
+/// Simulates a pod that gets SIGTERM 5 s after kube-proxy has removed its endpoint. It closes its idle keep-alive
+/// connections, which races with the requests being sent on them.
 fn run_idle_close_race(idempotent: bool, seed: u64) -> RequestTotals {
     let spec = termination_spec(OnSigterm::CloseIdle, 100_000, |_, group| use_keep_alive(group, idempotent));
     let mut harness = Harness::new(spec, seed, 4);

@@ -20,7 +20,7 @@ use crate::world::store::ApiError;
 
 type WorkloadPredicate = fn(&AppSpec) -> bool;
 
-/// The kinds of pods that a drain warns about, each with kubectl's warning.
+/// The kinds of pods that `kubectl drain` warns about: a test on the pod's workload, and the warning to print.
 const KUBECTL_DRAIN_WARNINGS: [(WorkloadPredicate, &str); 3] = [
     (AppSpec::is_daemon, "ignoring DaemonSet-managed Pods"),
     (|app| app.local_data && !app.is_daemon(), "deleting Pods with local storage"),
@@ -42,7 +42,7 @@ pub(super) fn parse_drain(arguments: &mut CommandArguments, verb: &str) -> Resul
     Ok(CordonOrDrainCommand { nodes, unschedulable: verb != "uncordon", drain })
 }
 
-/// Converts a flag's number of seconds. `None` if the flag is absent or negative.
+/// Converts a kubectl flag's value in seconds to a duration. `None` if the flag is absent or negative.
 pub(super) fn span_from_seconds_flag(flag: Option<i32>) -> Option<Span> {
     u64::try_from(flag?).ok().map(Span::secs)
 }

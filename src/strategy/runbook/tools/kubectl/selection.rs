@@ -82,12 +82,13 @@ pub(super) struct ObjectSelection {
     pub(super) names: Vec<String>,
     /// The namespace to select objects from, or `None` for all namespaces.
     pub(super) namespace: Option<String>,
-    /// The workload that a label selector names.
+    /// The workload name in the command's label selector, such as `web` in `-l app=web`.
     pub(super) workload: Option<String>,
 }
 
 impl ObjectSelection {
-    /// Parses the label selector and the operands. The subcommand's own flags must already have been consumed.
+    /// Parses which objects a kubectl command selects, by name or by label selector. The subcommand's other flags must
+    /// already have been consumed.
     pub(super) fn parse(
         arguments: &mut CommandArguments,
         namespace: String,
@@ -160,7 +161,8 @@ impl ObjectSelection {
         let apps = context.turn.seen.spec.apps.ids().filter(|app| self.includes_namespace(context.namespace_of(*app)));
         let apps = apps.filter(matches).collect_vec();
         match self.workload.as_ref().filter(|_| apps.is_empty()) {
-            // A selector that matches no workload name may match real pod labels, which are not simulated, so fail.
+            // Only workload names are simulated, not pod labels. A selector that matches no workload name might match
+            // pods in the real cluster, so fail rather than select nothing.
             Some(name) => {
                 Err(CommandError::not_simulated(&format!("this namespace has no workload called \"{name}\""))
                     .with_fix("use the workload's name in the selector, and its namespace in -n"))

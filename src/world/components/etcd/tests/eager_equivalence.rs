@@ -6,8 +6,8 @@ use proptest::prelude::*;
 use super::script::{EtcdActionScript, any_etcd_test_config, any_fault_script, any_membership_script};
 use super::*;
 
-/// Runs a script and returns all emitted notices and trace events, sorted by time and then by text, and the number of
-/// events processed.
+/// Runs a sequence of etcd faults, writes and membership changes. Returns the notifications and trace events that etcd
+/// emitted, as sorted (time, text) pairs, and the number of simulation events processed.
 fn run_and_record_outputs(setup: HarnessConfig, seed: u64, script: &EtcdActionScript) -> (Vec<(Time, String)>, u64) {
     let mut harness = setup.build(seed);
     harness.run_script(script);

@@ -248,7 +248,7 @@ proptest! {
         cases: scaled_proptest_case_count(300), failure_persistence: None, ..ProptestConfig::default()
     })]
 
-    // `Harness::collect_outputs` checks all Raft safety properties after every event.
+    // `EtcdHarness::collect_outputs` checks all Raft safety properties after every event.
     #[test]
     fn raft_safety_holds_under_any_membership_changes_and_the_cluster_recovers(
         (setup, seed) in any_etcd_test_config(),

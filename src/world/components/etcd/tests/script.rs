@@ -41,14 +41,14 @@ fn any_member_action() -> impl Strategy<Value = MemberAction> {
     ]
 }
 
-/// Generates scripts of fewer than `length` steps that mix faults and writes with membership changes.
+/// Generates random sequences of fewer than `length` etcd test steps: faults, writes and membership changes.
 pub(super) fn any_membership_script(length: usize) -> impl Strategy<Value = EtcdActionScript> {
     let pause = prop_oneof![2 => 1_u64..5_000_000, 2 => 1_u64..300_000_000, 3 => 1_u64..9_000_000_000];
     prop::collection::vec((pause, 0_u32..7, any_member_action()), 1..length)
 }
 
-/// Generates scripts of fewer than `length` faults and writes, with pauses that range from less than a network delay to
-/// more than an election timeout.
+/// Generates random sequences of fewer than `length` etcd faults and writes. The pauses between them range from less
+/// than a network delay to more than an election timeout.
 pub(super) fn any_fault_script(length: usize) -> impl Strategy<Value = EtcdActionScript> {
     let pause = prop_oneof![3 => 1_u64..5_000_000, 2 => 1_u64..300_000_000, 2 => 1_u64..4_000_000_000];
     prop::collection::vec((pause, 0_u32..7, any_fault_or_write()), 1..length)
@@ -68,7 +68,8 @@ pub(super) fn any_etcd_test_config() -> impl Strategy<Value = (HarnessConfig, u6
 }
 
 impl EtcdHarness {
-    /// Runs a script, then reconnects and restarts all members and waits for the cluster to recover.
+    /// Applies each fault, write or membership change in `script`. Then reconnects all etcd members, starts the stopped
+    /// ones and waits for the cluster to recover.
     pub(super) fn run_script(&mut self, script: &EtcdActionScript) {
         self.run_until(at_ms(1_000));
         for (number, (pause, member, act)) in script.iter().enumerate() {

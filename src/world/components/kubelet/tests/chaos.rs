@@ -156,8 +156,8 @@ proptest! {
         prop_assert!(harness.fake.node_heartbeats.is_beating(TEST_NODE_ID));
     }
 
-    // After a kubelet restart or power loss, only the final idle state is checked, not each step. While the kubelet is
-    // down, a pod worker still appears to wait although the container runtime has finished.
+    // Once the kubelet has restarted or lost power, check only that the container runtime ends up idle. While the
+    // kubelet is down, a pod worker can appear to wait for a runtime operation that has already finished.
     #[test]
     fn the_runtime_is_busy_while_a_pod_worker_waits_for_it_and_ends_idle(
         steps in proptest::collection::vec((0_u64..3_000, any_chaos_action()), 1..30),

@@ -108,8 +108,9 @@ fn one_pod_in_eight_waits_for_sandbox_garbage_collection_before_1_20_3() {
     }
 }
 
-/// Garbage collection and the status manager both start with the kubelet process (`StartGarbageCollection`,
-/// `statusManager.Start`), so a pod cleaned up by garbage collection is removed in the following status sync.
+/// The kubelet's sandbox garbage collection (every 60 s) and status sync (every 10 s) both start with the process
+/// (`StartGarbageCollection`, `statusManager.Start`). A Pod object is therefore removed exactly 10 s after its sandbox
+/// is garbage collected.
 #[test]
 fn a_garbage_collected_sandbox_lets_the_next_status_sync_remove_the_pod() {
     let mut harness = Harness::new(V1_20, |app| app.pre_stop = Span::ZERO);
