@@ -17,7 +17,7 @@ const BASE_POD_COUNT: u64 = 150_000;
 fn main() {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("scenarios/perf/fleet-5000.toml");
     let times: u64 = std::env::args().find_map(|word| word.parse().ok()).unwrap_or(1);
-    let text = std::fs::read_to_string(path).expect("the fleet is there");
+    let text = std::fs::read_to_string(path).expect("the fleet scenario is readable");
     let overrides: Vec<String> = std::env::args().skip(1).filter(|word| word.contains('=')).collect();
     let scenario = match scenario::parse("fleet.toml", &scaled_scenario(&text, times), &overrides, None) {
         Ok(scenario) => scenario,
@@ -44,7 +44,7 @@ fn main() {
 }
 
 fn scaled_scenario(text: &str, scale_factor: u64) -> String {
-    let app = text.lines().find_map(|line| line.strip_prefix("app-002")).expect("it has a second app");
+    let app = text.lines().find_map(|line| line.strip_prefix("app-002")).expect("the fleet scenario has app-002");
     let apps = text.matches("replicas = 500").count() as u64;
     let more: String = (apps + 1..=apps * scale_factor).map(|number| format!("app-{number}{app}\n")).collect();
     let text = text.replace("[app]\n", &format!("[app]\n{more}"));

@@ -23,7 +23,7 @@ fn main() -> std::io::Result<()> {
 }
 
 fn reference_scenario_toml() -> String {
-    shipped::find("book-ch18").expect("it is shipped").text.to_owned()
+    shipped::find("book-ch18").expect("the built-in scenario exists").text.to_owned()
 }
 
 /// A managed cluster whose workloads each have 2 to `replicas` pods, a PodDisruptionBudget, a preStop hook and clients.

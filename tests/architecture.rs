@@ -102,7 +102,7 @@ fn import_scanner_finds_grouped_imports_and_code_after_a_test_module_declaration
 }
 
 fn top_level_module(path: &Path) -> String {
-    let first = path.components().next().expect("a path has a part").as_os_str().to_string_lossy().into_owned();
+    let first = path.components().next().expect("the path is not empty").as_os_str().to_string_lossy().into_owned();
     first.trim_end_matches(".rs").to_owned()
 }
 
@@ -110,7 +110,7 @@ fn top_level_module(path: &Path) -> String {
 fn every_top_level_module_belongs_to_a_layer() {
     for (path, _) in read_source_files() {
         let package = top_level_module(&path);
-        assert!(package == "lib" || layer_of(&package).is_some(), "{} stands on no floor", path.display());
+        assert!(package == "lib" || layer_of(&package).is_some(), "{} is in no layer", path.display());
     }
 }
 
@@ -132,7 +132,7 @@ fn modules_import_only_lower_layers() {
             }
         }
     }
-    assert!(wrong.is_empty(), "imports that run up or sideways:\n{}", wrong.join("\n"));
+    assert!(wrong.is_empty(), "imports from a higher or the same layer:\n{}", wrong.join("\n"));
 }
 
 #[test]

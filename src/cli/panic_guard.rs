@@ -27,7 +27,7 @@ mod tests {
 
     #[test]
     fn a_panic_becomes_an_internal_error_with_its_seed() {
-        let failure = catch_panic(Some(7), || panic!("two leaders in term 3")).expect_err("it panicked");
+        let failure = catch_panic(Some(7), || panic!("two leaders in term 3")).expect_err("the panic is caught");
         let text = failure.to_string();
         assert_eq!(failure.exit_code(), Exit::Internal);
         assert!(

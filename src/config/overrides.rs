@@ -303,8 +303,8 @@ mod tests {
     }
 
     fn app_toml_line_after_overrides(arguments: &[&str]) -> String {
-        let text = apply_overrides(arguments).expect("sound overrides");
-        text.lines().find(|line| line.starts_with("app")).expect("the app is there").to_owned()
+        let text = apply_overrides(arguments).expect("the overrides are valid");
+        text.lines().find(|line| line.starts_with("app")).expect("the output has an app line").to_owned()
     }
 
     #[test]
@@ -315,9 +315,10 @@ mod tests {
 
     #[test]
     fn array_elements_are_selected_by_index_or_by_name() {
-        let text = apply_overrides(&["node_pool[0].count=5", "node_pool.workers.count=9"]).expect("sound overrides");
+        let text =
+            apply_overrides(&["node_pool[0].count=5", "node_pool.workers.count=9"]).expect("the overrides are valid");
         assert!(text.contains("{ name = \"masters\", count = 5 }, { name = \"workers\", count = 9 }"), "{text}");
-        let replaced = apply_overrides(&["node_pool[1]={ name = \"x\" }"]).expect("sound overrides");
+        let replaced = apply_overrides(&["node_pool[1]={ name = \"x\" }"]).expect("the overrides are valid");
         assert!(replaced.contains("count = 3 }, { name = \"x\" }]"), "{replaced}");
     }
 
@@ -353,7 +354,8 @@ mod tests {
 
     #[test]
     fn overrides_create_missing_tables_and_do_not_split_quoted_keys() {
-        let text = apply_overrides(&["app.\"my app\".traffic.rps=100", "app.'a.b'.x=true"]).expect("sound overrides");
+        let text =
+            apply_overrides(&["app.\"my app\".traffic.rps=100", "app.'a.b'.x=true"]).expect("the overrides are valid");
         assert!(text.contains("\"my app\" = { traffic = { rps = 100 } }, \"a.b\" = { x = true }"), "{text}");
     }
 
@@ -401,7 +403,7 @@ mod tests {
             assert!(rendered.contains(said), "{argument}: {rendered}");
         }
         let long = format!("{}a=1", "a.".repeat(100));
-        assert!(apply_overrides(&[&long]).expect_err("too long").contains("more than 32 segments"));
+        assert!(apply_overrides(&[&long]).expect_err("the key path is too long").contains("more than 32 segments"));
     }
 
     #[test]
@@ -410,7 +412,7 @@ mod tests {
         let file = sources.add("plan.toml", TEST_SCENARIO_TOML);
         let mut root = parse(&sources, file, &problems);
         let change =
-            Override::parse("app.web.wait = 10", "--set #1", &mut sources, &problems).expect("a sound override");
+            Override::parse("app.web.wait = 10", "--set #1", &mut sources, &problems).expect("the override is valid");
         assert!(change.apply(&mut root, &[], &problems));
         let app = crate::config::Item::new(root.get("app"), InputLocation::Nowhere, "app".to_owned(), &problems);
         let (_, web) = app.entries().remove(0);

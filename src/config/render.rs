@@ -292,7 +292,7 @@ mod tests {
     #[test]
     fn a_long_line_is_truncated_around_the_error() {
         let text = format!("a = \"{}\"; b = 1 # {}", "x".repeat(500), "y".repeat(500));
-        let at = text.find("b = 1").expect("it is there");
+        let at = text.find("b = 1").expect("the text has the key");
         let said = render_single_problem(&text, |id| {
             Diagnostic::error("E1", "m", InputLocation::At(id, TextSpan::new(at, at + 1)))
         });
@@ -323,6 +323,6 @@ mod tests {
         assert!(said.lines().all(|line| line.chars().count() <= EXCERPT_WIDTH_COLUMNS), "{said}");
         assert_eq!(said.matches("word").count(), 120);
         let first = render(&sources, &problems).lines().next().map(str::len);
-        assert!(first.is_some_and(|first| first > 300), "the message is one line where no terminal is");
+        assert!(first.is_some_and(|first| first > 300), "the message is not wrapped without a terminal");
     }
 }

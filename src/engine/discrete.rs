@@ -245,7 +245,7 @@ mod tests {
         }
         let deviations = (sum - freedom) / libm::sqrt(f64::max(2.0 * freedom, 2.0));
         assert!(deviations < 5.0, "{label}: chi-square {sum} at {freedom} degrees of freedom");
-        assert!(freedom < 10.0 || deviations > -4.5, "{label}: too good, chi-square {sum} at {freedom}");
+        assert!(freedom < 10.0 || deviations > -4.5, "{label}: suspiciously low chi-square {sum}, df {freedom}");
     }
 
     /// Asserts that the samples lie in `range` and follow the log probability mass function `log_pmf`.
@@ -256,7 +256,7 @@ mod tests {
         log_pmf: impl Fn(f64) -> f64,
     ) {
         let seen = histogram_of_samples(sample);
-        assert!(seen.keys().all(|k| range.contains(k)), "{label}: outside of {range:?}");
+        assert!(seen.keys().all(|k| range.contains(k)), "{label}: a sample is outside {range:?}");
         let mass = |k: u64| SAMPLES_PER_DISTRIBUTION as f64 * libm::exp(log_pmf(k as f64));
         assert_passes_chi_square(label, range.map(|k| (seen.get(&k).copied().unwrap_or(0.0), mass(k))), 1.0);
     }

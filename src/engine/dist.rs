@@ -306,7 +306,7 @@ mod tests {
                 let below =
                     samples.iter().filter(|&&sample| sample <= quantile).count() as f64 / SAMPLES_PER_DIST as f64;
                 let deviation = libm::sqrt(share * (1.0 - share) / SAMPLES_PER_DIST as f64);
-                assert!((below - share).abs() < 4.5 * deviation, "{dist}: {below} below the quantile {share}");
+                assert!((below - share).abs() < 4.5 * deviation, "{dist}: fraction {below} is below quantile {share}");
             }
         }
     }
@@ -334,7 +334,10 @@ mod tests {
             let mean = samples.iter().sum::<f64>() / SAMPLES_PER_DIST as f64;
             let variance = samples.iter().map(|x| (x - mean) * (x - mean)).sum::<f64>() / SAMPLES_PER_DIST as f64;
             let error = mean - dist.mean().as_secs_f64();
-            assert!(error.abs() < 4.5 * libm::sqrt(variance / SAMPLES_PER_DIST as f64), "{dist}: off by {error} s");
+            assert!(
+                error.abs() < 4.5 * libm::sqrt(variance / SAMPLES_PER_DIST as f64),
+                "{dist}: mean off by {error} s"
+            );
         }
     }
 

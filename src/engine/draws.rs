@@ -434,7 +434,7 @@ mod independence {
                     flipped.iter().map(|n| n.abs_diff(TRIALS_PER_RNG_KEY_BIT / 2)).max().unwrap_or(u64::MAX);
                 assert!(
                     worst_deviation < 104,
-                    "bit {bit} of the {what}: {worst_deviation} of {TRIALS_PER_RNG_KEY_BIT} off the half"
+                    "bit {bit} of the {what}: count is {worst_deviation} away from half of {TRIALS_PER_RNG_KEY_BIT}"
                 );
             }
         }

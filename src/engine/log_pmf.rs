@@ -100,7 +100,7 @@ mod tests {
             for k in 0..=n {
                 let choose = ln_factorial(n) - ln_factorial(k) - ln_factorial(n - k);
                 let textbook = choose + k as f64 * libm::log(p) + (n - k) as f64 * libm::log1p(-p);
-                assert!((ln_binomial(k as f64, n as f64, p) - textbook).abs() < 1e-11, "{k} of {n} at {p}");
+                assert!((ln_binomial(k as f64, n as f64, p) - textbook).abs() < 1e-11, "k={k}, n={n}, p={p}");
             }
         }
     }

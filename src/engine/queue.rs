@@ -561,7 +561,7 @@ mod tests {
             pair.apply_to_both(&QueueOperation::Peek);
             pair.push_to_both(earlier);
             let live = pair.queue.earliest.len() - pair.queue.earliest_head;
-            assert!(live <= MAX_SORTED_EVENT_LIST_LEN + 1, "{live} entries in the bottom");
+            assert!(live <= MAX_SORTED_EVENT_LIST_LEN + 1, "the sorted event list has {live} entries");
         }
         pair.pop_all_and_compare();
     }
@@ -574,7 +574,7 @@ mod tests {
         for i in 0..20_000_u64 {
             pair.push_to_both(1_000_000 + i.wrapping_mul(0x9e37_79b9_7f4a_7c15) % 1_000_000);
             let live = pair.queue.earliest.len() - pair.queue.earliest_head;
-            assert!(live <= MAX_SORTED_EVENT_LIST_LEN + 1, "{live} entries in the bottom after {i} pushes");
+            assert!(live <= MAX_SORTED_EVENT_LIST_LEN + 1, "the sorted event list has {live} entries after {i} pushes");
         }
         pair.pop_all_and_compare();
     }
@@ -590,7 +590,7 @@ mod tests {
             pair.push_to_both(i.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 30);
         }
         assert!(pair.queue.levels.iter().all(|level| level.buckets.capacity() == 0));
-        assert!(pair.queue.earliest.capacity() <= 256, "room for {}", pair.queue.earliest.capacity());
+        assert!(pair.queue.earliest.capacity() <= 256, "capacity is {}", pair.queue.earliest.capacity());
         pair.pop_all_and_compare();
     }
 

@@ -115,16 +115,16 @@ mod tests {
                 let hit = aim == kind.aim || (aim, kind.aim) == (FaultTargetKind::Node, FaultTargetKind::VolumeHost);
                 assert_eq!(strike.is_some(), hit, "{} at {victim:?}", kind.entry.name);
                 let mends = strike.is_some_and(|strike| strike.repair.is_some());
-                assert!(!mends || kind.lasting.is_some(), "{} is repaired, so it lasts", kind.entry.name);
+                assert!(!mends || kind.lasting.is_some(), "{} has a repair but no duration", kind.entry.name);
             }
         }
     }
 
     #[test]
     fn a_misspelled_fault_name_gets_the_closest_suggestion() {
-        assert_eq!(find("node-poweroff").expect_err("no such name").nearest, Some("node-power-off"));
+        assert_eq!(find("node-poweroff").expect_err("the fault name is unknown").nearest, Some("node-power-off"));
         for kind in CATALOG {
-            assert!(std::ptr::eq(find(kind.entry.name).expect("it is listed"), *kind));
+            assert!(std::ptr::eq(find(kind.entry.name).expect("the fault is in the catalog"), *kind));
         }
     }
 }

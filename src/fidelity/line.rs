@@ -159,7 +159,7 @@ mod tests {
     fn every_invalid_line_is_reported_with_its_location_and_a_fix() {
         let text = "{\"experiment\":\"a\",\"result\":{}}\n\n{\n[1]\n{\"experiment\":1}\n{\"experiment\":\"a\"}\n\
                     {\"experiment\":\"a\",\"result\":{},\"loadavg\":\"x\"}\n{\"experiment\":\"a\",\"result\":{},\"rep\":-1}";
-        let MeasurementErrors(problems) = read("x.jsonl", text).expect_err("six lines are bad");
+        let MeasurementErrors(problems) = read("x.jsonl", text).expect_err("six lines are invalid");
         let places: Vec<&str> = problems.iter().map(|problem| problem.place.as_str()).collect();
         assert_eq!(places, ["x.jsonl:3", "x.jsonl:4", "x.jsonl:5", "x.jsonl:6", "x.jsonl:7", "x.jsonl:8"]);
         assert!(problems.iter().all(|problem| problem.help.contains("one JSON object")));
@@ -170,22 +170,23 @@ mod tests {
     fn a_measurement_is_compared_with_the_simulation_unless_its_host_was_overloaded() {
         let loads = [("", true), (",\"loadavg\":6.0", true), (",\"loadavg\":6.1", false), (",\"loadavg\":null", true)];
         for (more, judged) in loads {
-            let lines = read("x", &format!("{{\"experiment\":\"a\",\"result\":{{}}{more}}}")).expect("it reads");
+            let lines =
+                read("x", &format!("{{\"experiment\":\"a\",\"result\":{{}}{more}}}")).expect("the measurements parse");
             assert_eq!(lines[0].is_judged(), judged, "{more}");
         }
     }
 
     #[test]
     fn repetition_number_may_be_a_float_and_a_json_array_gives_one_error() {
-        let lines = read("x", "{\"experiment\":\"a\",\"result\":{},\"rep\":2.0}").expect("it reads");
+        let lines = read("x", "{\"experiment\":\"a\",\"result\":{},\"rep\":2.0}").expect("the measurements parse");
         assert_eq!(lines[0].rep, 2);
-        let told = read("x", "[\n{},\n{}\n]").expect_err("no lines").to_string();
+        let told = read("x", "[\n{},\n{}\n]").expect_err("the input is not JSON Lines").to_string();
         assert!(told.contains("one JSON array") && told.lines().count() == 2, "{told}");
     }
 
     #[test]
     fn errors_beyond_the_print_limit_are_only_counted() {
-        let told = read("x", &"?\n".repeat(30)).expect_err("all bad").to_string();
+        let told = read("x", &"?\n".repeat(30)).expect_err("every line is invalid").to_string();
         assert!(told.ends_with("and 10 more problems") && told.lines().count() == 41, "{told}");
     }
 }

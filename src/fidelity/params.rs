@@ -157,7 +157,9 @@ mod tests {
     use crate::fidelity::line::read;
 
     fn measurement_with_params(params: &str) -> Measurement {
-        read("x", &format!("{{\"experiment\":\"a\",\"params\":{params},\"result\":{{}}}}")).expect("it reads").remove(0)
+        read("x", &format!("{{\"experiment\":\"a\",\"params\":{params},\"result\":{{}}}}"))
+            .expect("the line parses")
+            .remove(0)
     }
 
     #[test]

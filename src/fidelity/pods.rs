@@ -130,6 +130,6 @@ mod tests {
         let pod = PodLifecycleTimes { deleting: Some(72.651), ep_removed: Some(72.4), ..PodLifecycleTimes::default() };
         append_pod_lifecycle_metrics(&[pod], 0, &mut rows_);
         assert_eq!(rows_.find("deleted to endpoint off (mid)").and_then(|row| row.value), Some(-0.251));
-        assert!(rows_.find("deleted to gone (mid)").is_none(), "nobody saw it");
+        assert!(rows_.find("deleted to gone (mid)").is_none(), "an unobserved event has no row");
     }
 }

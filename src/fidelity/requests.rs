@@ -214,7 +214,7 @@ mod tests {
     use super::*;
 
     fn metric_value(rows: &Metrics, name: &str) -> Option<f64> {
-        rows.find(name).expect("the row is there").value
+        rows.find(name).expect("the row exists").value
     }
 
     #[test]
@@ -222,7 +222,7 @@ mod tests {
         let text = r#"{"counts": {"eof": 2, "ok": 90, "reset": 3, "unreachable": 1}, "first": {"eof": 5.0, "ok": -3.0,
             "reset": 2.0, "unreachable": 7.0}, "last": {"eof": 5.5, "ok": 20.0, "reset": 4.0, "unreachable": 7.0}, "sent": 96}"#;
         let mut rows = Metrics::default();
-        append_measured_request_metrics(&serde_json::from_str(text).expect("it reads"), &mut rows);
+        append_measured_request_metrics(&serde_json::from_str(text).expect("the text is JSON"), &mut rows);
         let found = ["ok", "refused", "cut", "black hole"].map(|name| metric_value(&rows, name));
         assert_eq!(found, [Some(90.0), Some(0.0), Some(5.0), Some(1.0)]);
         let times =

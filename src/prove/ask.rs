@@ -156,7 +156,7 @@ mod tests {
 
     fn resolved_fault_kind_names(names: &[&str]) -> Vec<&'static str> {
         let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
-        kinds(&names).expect("they are known").iter().map(|kind| kind.entry.name).collect()
+        kinds(&names).expect("the fault names are known").iter().map(|kind| kind.entry.name).collect()
     }
 
     #[test]
@@ -183,8 +183,11 @@ mod tests {
 
     #[test]
     fn a_misspelled_name_gets_a_suggestion() {
-        let slip = kinds(&["independant".to_owned()]).expect_err("no such set");
+        let slip = kinds(&["independant".to_owned()]).expect_err("the fault set is unknown");
         assert_eq!(slip.nearest, Some("independent"));
-        assert_eq!(laws(&["etcd-quorom".to_owned()]).expect_err("no such law").nearest, Some("etcd-quorum"));
+        assert_eq!(
+            laws(&["etcd-quorom".to_owned()]).expect_err("the invariant is unknown").nearest,
+            Some("etcd-quorum")
+        );
     }
 }

@@ -158,7 +158,7 @@ fn invalid_value_causes_no_follow_on_errors() {
 #[test]
 fn same_error_in_many_workloads_is_reported_once_with_its_locations() {
     let apps: String = (0..40).map(|app| format!("[app.a{app}]\ngrace = \"{}\"\n", app + 10)).collect();
-    let said = format!("{:#}", parse_minimal_scenario_with(&apps).map(|_| ()).expect_err("no unit"));
+    let said = format!("{:#}", parse_minimal_scenario_with(&apps).map(|_| ()).expect_err("the durations have no unit"));
     assert_eq!(said.matches("error[").count(), 1, "{said}");
     assert!(said.contains("also on lines 14, 16, 18, 20, 22, 24, 26, 28 and 31 more"), "{said}");
 }
@@ -190,7 +190,7 @@ fn default_scenario_name_is_a_valid_label_from_the_file_name() {
     {
         let plan = parse(file, MINIMAL_SCENARIO, &[], None).expect("sound");
         assert_eq!(plan.name, name);
-        let again = parse("scenario.toml", &document(&plan), &[], None).expect("what is written reads back");
+        let again = parse("scenario.toml", &document(&plan), &[], None).expect("the written scenario parses");
         assert_eq!(again.name, name);
     }
 }
@@ -209,7 +209,7 @@ fn scenario_hash_ignores_formatting_and_key_order() {
     assert_eq!(
         parse_with_overrides(&["app.web.replicas=2"]).expect("sound").hash,
         plain,
-        "an override that changes nothing"
+        "a no-op override keeps the hash"
     );
     assert_ne!(parse_with_overrides(&["app.web.replicas=3"]).expect("sound").hash, plain);
     let word = parse_or_panic("[cluster.control_plane]\nload_balancer = \"nlb\"\n").hash;
@@ -218,10 +218,10 @@ fn scenario_hash_ignores_formatting_and_key_order() {
 
 #[test]
 fn size_limit_errors_name_the_exceeded_limit() {
-    let said = parse_with_overrides(&["node_pool.workers.count=1000000"]).expect_err("too many").to_string();
+    let said = parse_with_overrides(&["node_pool.workers.count=1000000"]).expect_err("too many nodes").to_string();
     assert!(said.contains("the scenario has 1000003 nodes, but the limit is 100000 (`MAX_NODES`)"), "{said}");
     assert!(said.starts_with("--set #1:1:25: error"), "{said}");
-    let said = parse_with_overrides(&["app.web.replicas=4000000000"]).expect_err("too many").to_string();
+    let said = parse_with_overrides(&["app.web.replicas=4000000000"]).expect_err("too many nodes").to_string();
     assert!(said.contains("the scenario has 4000000000 pods, but the limit is 3000000 (`MAX_PODS`)"), "{said}");
     assert_eq!(
         parse_with_overrides(&["node_pool.workers.count=99997"]).map(|_| ()).map_err(|refused| refused.to_string()),
@@ -299,14 +299,14 @@ fn suspicious_settings_produce_warnings() {
 #[test]
 fn workload_that_clients_can_never_reach_is_reported() {
     let nowhere = ["app.web.service=\"LoadBalancer\"", "node_pool.workers.in_load_balancer=false"];
-    let said = parse_with_overrides(&nowhere).expect_err("no target").to_string();
+    let said = parse_with_overrides(&nowhere).expect_err("the load balancer has no target").to_string();
     assert!(said.contains("the load balancer of workload `web` has no target nodes"), "{said}");
     assert!(
         parse_with_overrides(&[nowhere[0], nowhere[1], "app.web.load_balancer=\"nlb-ip\""]).is_ok(),
-        "it sends to pods"
+        "an nlb-ip load balancer targets pods directly"
     );
     let empty = ["app.web.replicas=0", "app.web.traffic.x={ from = \"pool:workers\" }"];
-    let warnings = parse_with_overrides(&empty).expect("it may be meant").warnings.to_string();
+    let warnings = parse_with_overrides(&empty).expect("the scenario only gets a warning").warnings.to_string();
     assert!(warnings.contains("`web` has 0 replicas: every request to it fails"), "{warnings}");
 }
 
@@ -334,7 +334,7 @@ fn etcd_version_and_pre_vote_default_from_the_kubernetes_version() {
     let odd = parse_with_overrides(&["cluster.version.from=\"1.99.0\"", "cluster.version.to=\"1.99.0\""])
         .expect("allowed")
         .spec;
-    assert_eq!(odd.control_plane.etcd.from.to_string(), "3.7.0", "the newest known");
+    assert_eq!(odd.control_plane.etcd.from.to_string(), "3.7.0", "an unknown Kubernetes version gets the newest etcd");
 }
 
 #[test]

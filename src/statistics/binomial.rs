@@ -131,7 +131,7 @@ mod tests {
             for rate in (1..100).map(|percent| f64::from(percent) / 100.0) {
                 let mass = |k: u64| at_most(k, n, rate) - if k == 0 { 0.0 } else { at_most(k - 1, n, rate) };
                 let covered: f64 = (0..=n).filter(|k| limits[*k as usize].contains(rate)).map(mass).sum();
-                assert!(covered >= 0.9 - 1e-9, "{covered} at {rate} of {n}");
+                assert!(covered >= 0.9 - 1e-9, "coverage is {covered} at rate {rate} with {n} trials");
             }
         }
     }

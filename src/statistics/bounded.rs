@@ -93,7 +93,7 @@ mod tests {
         let mean = mean_of([0.0, 0.5, 1.0]);
         assert_eq!((mean.mean(), mean.variance(), mean.count()), (0.5, 0.25, 3));
         let bound = mean.empirical_bernstein(0.95);
-        assert_eq!((bound.low, bound.high), (0.0, 1.0), "three values tell nothing");
+        assert_eq!((bound.low, bound.high), (0.0, 1.0), "three values are too few to narrow the interval");
     }
 
     #[test]

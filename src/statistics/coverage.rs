@@ -143,7 +143,7 @@ mod tests {
     fn interval_coverage_test_uses_one_value_per_dependent_repetition() {
         let same = vec![interval_coverage_trials(0, 10, 0.9); 3];
         let once = coverage(&same, Dependence::OneOfEach);
-        assert!((once.low - 0.001).abs() < 1e-12, "three values, not thirty");
+        assert!((once.low - 0.001).abs() < 1e-12, "the sample size is 3, not 30");
         let repetitions = vec![interval_coverage_trials(1, 1, 0.9), Vec::new(), interval_coverage_trials(1, 1, 0.9)];
         // `OneOfEach` picks two values: one inside its 90% interval and one outside. The probability that at most one
         // of two is inside is 1 - 0.9^2 = 0.19.
@@ -154,7 +154,7 @@ mod tests {
     #[test]
     fn a_central_interval_contains_its_nominal_fraction() {
         let values: Vec<u32> = (1..=999).collect();
-        let central = PredictionInterval::of(&values, Ratio::from_ppm(900_000)).expect("there are values");
+        let central = PredictionInterval::of(&values, Ratio::from_ppm(900_000)).expect("the sample is not empty");
         assert_eq!(central.range(), 50..=950);
         assert!(central.chance.0 <= 0.901 && central.chance.1 >= 0.9, "{central:?}");
         assert!(central.contains(50) && !central.contains(951));
@@ -162,7 +162,8 @@ mod tests {
 
     #[test]
     fn a_constant_sample_lies_inside_its_central_interval() {
-        let central = PredictionInterval::of(&[0_u32; 1_000], Ratio::from_ppm(900_000)).expect("there are values");
+        let central =
+            PredictionInterval::of(&[0_u32; 1_000], Ratio::from_ppm(900_000)).expect("the sample is not empty");
         assert!(central.contains(0) && !central.contains(1));
         assert!(central.chance.0 > 0.997 && central.chance.1 == 1.0, "{central:?}");
         assert_eq!(PredictionInterval::<u32>::of(&[], Ratio::ONE), None);

@@ -50,7 +50,7 @@ mod tests {
         // In R, quantile(c(1, 2, 4, 8, 16), c(0, .05, .25, .5, .9, .95, 1)) gives 1, 1.2, 2, 4, 12.8, 14.4, 16.
         let values = [1.0, 2.0, 4.0, 8.0, 16.0];
         for (p, expected) in [(0, 1.0), (5, 1.2), (25, 2.0), (50, 4.0), (90, 12.8), (95, 14.4), (100, 16.0)] {
-            let ours = of_floats(&values, percent_ratio(p)).expect("there are values");
+            let ours = of_floats(&values, percent_ratio(p)).expect("the sample is not empty");
             assert!((ours - expected).abs() < 1e-12, "{p} %: {ours}");
         }
         let tenths = [10, 20, 40, 80, 160];

@@ -196,7 +196,7 @@ mod tests {
         {
             let test = Sprt { acceptable, unacceptable, risk };
             let (runs, decision) = run_until_test_decides(|count| test.decide(count), 0);
-            assert!(runs.abs_diff(passing_runs) <= 1, "{runs} instead of {passing_runs}");
+            assert!(runs.abs_diff(passing_runs) <= 1, "decided after {runs} runs, expected {passing_runs}");
             assert_eq!(decision, Decision::Below);
         }
         let test = Sprt { acceptable: 1e-4, unacceptable: 1e-3, risk: 0.05 };

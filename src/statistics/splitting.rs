@@ -164,7 +164,7 @@ mod tests {
     }
 
     fn run_rare_event_replicates(walk: &RandomWalk, effort: u64, count: u64) -> Vec<Replicate> {
-        (1..=count).map(|seed| replicate(walk, effort, seed).expect("a walk ends")).collect()
+        (1..=count).map(|seed| replicate(walk, effort, seed).expect("the random walk finishes")).collect()
     }
 
     #[test]
@@ -199,8 +199,9 @@ mod tests {
     fn rare_event_intervals_achieve_about_their_nominal_coverage() {
         let walk = RandomWalk { up_probability: 0.35, upper_bound: 9, level_spacing: 2 };
         let covers = |seed: u64| {
-            let all: Vec<Replicate> =
-                (0..20).map(|one| replicate(&walk, 100, seed * 1_000 + one).expect("a walk ends")).collect();
+            let all: Vec<Replicate> = (0..20)
+                .map(|one| replicate(&walk, 100, seed * 1_000 + one).expect("the random walk finishes"))
+                .collect();
             estimate(&all, walk.levels(), 0.95).interval.contains(walk.probability_of_reaching_upper_bound())
         };
         let covered = (1..=300).filter(|seed| covers(*seed)).count();

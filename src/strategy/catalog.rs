@@ -124,13 +124,13 @@ mod tests {
     #[test]
     fn strategy_names_are_unique_and_can_be_looked_up() {
         for strategy in CATALOG {
-            assert!(std::ptr::eq(find(strategy.entry.name).expect("it is listed"), *strategy));
+            assert!(std::ptr::eq(find(strategy.entry.name).expect("the strategy is in the catalog"), *strategy));
         }
     }
 
     #[test]
     fn a_misspelled_strategy_name_gets_the_closest_suggestion() {
-        assert_eq!(find("kosp").expect_err("no such name").nearest, Some("kops"));
-        assert_eq!(find("terraform").expect_err("no such name").nearest, None);
+        assert_eq!(find("kosp").expect_err("the strategy name is unknown").nearest, Some("kops"));
+        assert_eq!(find("terraform").expect_err("the strategy name is unknown").nearest, None);
     }
 }

@@ -99,7 +99,7 @@ mod tests {
 
     #[test]
     fn skipping_a_minor_version_is_rejected_with_the_rule_and_the_next_version() {
-        let refusal = check_version_change("1.14.10", "1.16.0").expect_err("it skips 1.15");
+        let refusal = check_version_change("1.14.10", "1.16.0").expect_err("the upgrade skips 1.15");
         assert!(refusal.to_string().contains("to skip a minor version, even with a single instance"));
         assert!(refusal.help().contains("upgrade to 1.15 first") && refusal.help().contains("except kOps"));
     }

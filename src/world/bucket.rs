@@ -49,7 +49,7 @@ mod tests {
         let times: Vec<u64> = (0..12).map(|_| bucket.take(1, now).since(now).as_nanos() / 1_000_000).collect();
         assert_eq!(times, [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 200, 400]);
         let later = now + Span::secs(10);
-        assert_eq!(bucket.take(1, later), later, "tokens came back");
+        assert_eq!(bucket.take(1, later), later, "the bucket has refilled");
     }
 
     #[test]

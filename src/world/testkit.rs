@@ -83,7 +83,7 @@ impl FakeCluster {
     /// Creates a Pending pod in the workload's first ReplicaSet.
     pub(crate) fn create_pod(&mut self, app: AppId) -> PodId {
         self.apply(Change::CreatePod { set: self.store.deployments().now(app).sets[0] });
-        *self.store.pods_of(app).last().expect("just created")
+        *self.store.pods_of(app).last().expect("the pod was just created")
     }
     /// Binds a pod to `node` and marks it Running and Ready.
     pub(crate) fn start_pod(&mut self, pod: PodId, node: NodeId) {

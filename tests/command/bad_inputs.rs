@@ -52,15 +52,15 @@ fn output_with_timeout(mut command: Command) -> CommandOutput {
     let mut child = piped.spawn().expect("the command starts");
     let mut polls = 0;
     // Poll until the command exits. Its output is short, so it cannot block on a full pipe meanwhile.
-    while child.try_wait().expect("it can be waited for").is_none() && polls < MAX_POLLS_FOR_EXIT {
+    while child.try_wait().expect("the process can be polled").is_none() && polls < MAX_POLLS_FOR_EXIT {
         polls += 1;
         std::thread::sleep(PROCESS_EXIT_POLL_INTERVAL);
     }
-    if child.try_wait().expect("it can be waited for").is_none() {
-        child.kill().expect("it can be stopped");
-        panic!("{command:?} does not end");
+    if child.try_wait().expect("the process can be polled").is_none() {
+        child.kill().expect("the process is killed");
+        panic!("{command:?} did not exit in time");
     }
-    child.wait_with_output().expect("it has ended").into()
+    child.wait_with_output().expect("the command exits").into()
 }
 
 fn minimal_scenario(extra_toml: &str) -> String {
@@ -335,7 +335,7 @@ fn shipped_scenarios_pass_check_and_their_resolved_form_runs_identically() {
         let digest = |path: &Path| {
             let mut command = rollproof(&["run", "-o", "json"]);
             command.arg(path).arg("--out").arg(dir.path("out")).current_dir(repository_root());
-            output_of(&mut command).json()["digest"].as_str().expect("there is one").to_owned()
+            output_of(&mut command).json()["digest"].as_str().expect("the result has a digest").to_owned()
         };
         assert_eq!(digest(&path), digest(&dir.write_scenario(&printed.stdout)), "{path:?}");
     }

@@ -54,7 +54,7 @@ fn usage_error_exits_2_and_writes_only_to_stderr() {
         assert!(ended.stdout.is_empty() && !ended.stderr.is_empty(), "{arguments:?}");
     }
     let ended = output_of(rollproof(&["run", "x.toml"]).env("ROLLPROOF_SEED", "many"));
-    assert_eq!(ended.code, Some(2), "the environment is read as the flag is");
+    assert_eq!(ended.code, Some(2), "the environment variable is validated like the flag");
 }
 
 #[test]
@@ -84,7 +84,7 @@ fn local_file_takes_precedence_over_a_shipped_scenario() {
         assert!(name_of("hops").starts_with(name), "{}", name_of("hops"));
     }
     // If a local directory has the name of a built-in scenario, the error suggests that scenario's full path.
-    std::fs::create_dir(folder.join("restore")).expect("there is room");
+    std::fs::create_dir(folder.join("restore")).expect("the directory is created");
     folder.run("check restore").assert_error(2, "did you mean `scenarios/restore.toml`?");
     folder.run("check scenarios/restore.toml").assert_code(0);
 }
@@ -99,7 +99,7 @@ fn every_scenario_that_is_listed_can_be_shown_and_says_how_to_get_its_file() {
     assert!(folder.run("show flaws/").stdout.contains("  no-pre-stop "));
     for name in ["hops", "flaws/no-pre-stop", "kops-best"] {
         let shown = folder.run_args(&["show", name]).assert_code(0).assert_stdout_has("Question: ").stdout;
-        let (_, full) = shown.trim_end().split_once("rollproof init --from ").expect("it says how to get the file");
+        let (_, full) = shown.trim_end().split_once("rollproof init --from ").expect("the output has an init command");
         let text = folder.run_args(&["init", "--from", full, "-"]).assert_code(0).stdout;
         assert!(text.contains("# Question: ") && full.ends_with(name), "{text}");
     }
@@ -119,7 +119,7 @@ fn every_scenario_that_is_listed_can_be_shown_and_says_how_to_get_its_file() {
 fn scenario_from_stdin_is_saved_for_the_reproduce_command() {
     let folder = TestDir::new();
     let page = folder.run_with_stdin("run - --set app.web.replicas=2", MINIMAL_SCENARIO).assert_code(0).stdout;
-    let (_, again) = page.split_once("reproduce: rollproof ").expect("it says how to run it again");
+    let (_, again) = page.split_once("reproduce: rollproof ").expect("the report has a reproduce command");
     let words: Vec<&str> = again.split([' ', '\n']).filter(|word| !matches!(*word, "" | "\\")).collect();
     assert!(words[1].ends_with("scenario.toml"), "{again}");
     let second = folder.run_args(&words).assert_code(0).assert_stdout_has("stdin: strategy kops-1.15").stdout;
@@ -155,13 +155,14 @@ fn errors_in_stdin_are_reported_like_errors_in_a_file() {
 #[test]
 #[cfg(unix)]
 fn an_interrupt_ends_the_wait_for_standard_input() {
-    let mut child = rollproof(&["check", "-"]).stdin(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
+    let mut child =
+        rollproof(&["check", "-"]).stdin(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the command starts");
     let mut input = child.stdin.take().expect("stdin is a pipe");
     // Write more than a pipe buffer holds. The write returns only once rollproof reads stdin, by which time it has
     // installed its SIGINT handler.
     std::io::Write::write_all(&mut input, &vec![b'\n'; 256 << 10]).expect("the command reads its input");
     let signal = Command::new("kill").args(["-INT", &child.id().to_string()]).status().expect("Unix has kill");
-    let ended = CommandOutput::from(child.wait_with_output().expect("it ends"));
+    let ended = CommandOutput::from(child.wait_with_output().expect("the command exits"));
     drop(input);
     assert!(signal.success() && ended.code == Some(130), "{ended:?}");
 }
@@ -191,7 +192,7 @@ fn init_scenario_passes_and_its_suggested_edits_work() {
 fn init_never_overwrites_and_leaves_no_partial_files() {
     let folder = TestDir::new();
     folder.write("upgrade.toml", "mine");
-    std::fs::create_dir(folder.join("plans")).expect("there is room");
+    std::fs::create_dir(folder.join("plans")).expect("the directory is created");
     for (arguments, why) in [
         (&["init"][..], "`upgrade.toml` already exists"),
         (&["init", "--from", "hops"], "choose another name for the new scenario file"),
@@ -200,12 +201,12 @@ fn init_never_overwrites_and_leaves_no_partial_files() {
     ] {
         folder.run_args(arguments).assert_error(2, why);
     }
-    assert_eq!(std::fs::read(folder.join("upgrade.toml")).expect("it is there"), b"mine");
+    assert_eq!(std::fs::read(folder.join("upgrade.toml")).expect("the path is readable"), b"mine");
     folder.run("init upgrade.toml/plan.toml").assert_error(5, "cannot write `upgrade.toml");
     folder.run("init plans/new/a.toml --from hops").assert_code(0);
-    assert_eq!(std::fs::read_dir(folder.join("plans/new")).expect("it is there").count(), 1);
+    assert_eq!(std::fs::read_dir(folder.join("plans/new")).expect("the path is readable").count(), 1);
     folder.run("check plans/new/a.toml").assert_code(0);
-    assert_eq!(std::fs::read_dir(folder.path()).expect("it is there").count(), 2, "nothing else is left");
+    assert_eq!(std::fs::read_dir(folder.path()).expect("the path is readable").count(), 2, "no other files remain");
 }
 
 #[test]
@@ -257,10 +258,11 @@ fn unwritable_output_folder_exits_5_and_is_named() {
 #[cfg(unix)]
 fn broken_pipe_exits_quietly() {
     for arguments in [&["list"][..], &["show", "kops"], &["--help"]] {
-        let mut child = rollproof(arguments).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
+        let mut child =
+            rollproof(arguments).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the command starts");
         // Close the pipe before or while the command writes to it.
         drop(child.stdout.take());
-        let ended = CommandOutput::from(child.wait_with_output().expect("it ends"));
+        let ended = CommandOutput::from(child.wait_with_output().expect("the command exits"));
         assert_eq!((ended.code, ended.stderr), (Some(0), String::new()), "{arguments:?}");
     }
     let line = format!("{} list | head -1", env!("CARGO_BIN_EXE_rollproof"));
@@ -271,7 +273,7 @@ fn broken_pipe_exits_quietly() {
 #[test]
 #[cfg(target_os = "linux")]
 fn writing_stdout_to_a_full_disk_exits_5() {
-    let full = std::fs::OpenOptions::new().write(true).open("/dev/full").expect("Linux has it");
+    let full = std::fs::OpenOptions::new().write(true).open("/dev/full").expect("/dev/full opens");
     output_of(rollproof(&["list"]).stdout(full).stderr(Stdio::piped())).assert_error(5, "<stdout>");
 }
 
@@ -286,18 +288,18 @@ fn interrupted_run_exits_130_and_leaves_no_partial_output() {
     let mut command = rollproof(&arguments);
     let command = command.arg(&out).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().expect("the command starts");
-    let mut said = BufReader::new(child.stderr.take().expect("it is piped"));
+    let mut said = BufReader::new(child.stderr.take().expect("stderr is piped"));
     let mut line = String::new();
     // The run has started once the command logs its seed.
     while !line.contains("seed 1") {
         line.clear();
-        assert!(said.read_line(&mut line).expect("it is UTF-8") > 0, "it ended before it began");
+        assert!(said.read_line(&mut line).expect("stderr is UTF-8") > 0, "the command exited before seed 1");
     }
-    let killed = Command::new("kill").args(["-INT", &child.id().to_string()]).status().expect("there is a kill");
+    let killed = Command::new("kill").args(["-INT", &child.id().to_string()]).status().expect("kill runs");
     assert!(killed.success());
     let mut rest = String::new();
-    said.read_to_string(&mut rest).expect("it is UTF-8");
-    let ended = CommandOutput::from(child.wait_with_output().expect("it ends"));
+    said.read_to_string(&mut rest).expect("stderr is UTF-8");
+    let ended = CommandOutput::from(child.wait_with_output().expect("the command exits"));
     assert_eq!(ended.code, Some(130), "{rest}");
     assert!(rest.contains("interrupted: the run with seed 1 stopped at simulated time"), "{rest}");
     assert!(ended.stdout.is_empty() && !out.exists());

@@ -174,7 +174,7 @@ fn defaults_that_differ_and_ignored_settings_are_listed_but_varied_keys_are_not(
 fn a_variant_that_finishes_before_its_fault_does_not_win() {
     let fault = "[[fault]]\nkind = 'bad-image'\ntarget = 'workers'\nat = '35m'\nlasting = 'never'\n";
     let found = run_comparison(fault, &[], &["strategy.start=1m,30m", "strategy.max_unavailable=4"], SEED_COUNT);
-    let [early, late] = &found.rows[..] else { panic!("two variants") };
+    let [early, late] = &found.rows[..] else { panic!("expected two variants") };
     assert_eq!(
         (early.completed, early.faults_fired, late.completed, late.faults_fired),
         (SEED_COUNT, 0, 0, SEED_COUNT)
@@ -233,7 +233,7 @@ fn maintenance_windows_and_cost_follow_from_the_objective_and_the_node_price() {
         assert_eq!(row.maintenance_windows, Some((row.seconds.high / 600.0).ceil() as u64));
         assert!(row.extra_node_hours > 0.0 && (row.extra_cost.unwrap() - 2.0 * row.extra_node_hours).abs() < 1e-9);
     }
-    assert_eq!(found.no_winner, Some(NoWinner::ObjectivesNotMet), "both take longer than ten minutes");
+    assert_eq!(found.no_winner, Some(NoWinner::ObjectivesNotMet), "both variants exceed ten minutes");
 }
 
 /// Generates the TOML settings of one `[[variant]]` table for `rollproof compare`. Some variants lose requests, and
@@ -279,7 +279,7 @@ fn reordering_the_compared_scenarios_changes_no_result() {
     let orders = (prop::collection::vec(any_comparison_variant_toml(), 3), Just(vec![0, 1, 2]).prop_shuffle());
     run_property_test(8, orders, |(variants, order)| {
         let figures = |found: Comparison| {
-            let mut result: Value = serde_json::from_str(&json::render(&found)).expect("it is JSON");
+            let mut result: Value = serde_json::from_str(&json::render(&found)).expect("the output is JSON");
             // Ignore the JSON fields that repeat the input, because they list the compared scenarios in input order.
             (result["factors"], result["scenario"]) = (Value::Null, Value::Null);
             result
@@ -309,7 +309,7 @@ fn each_compared_variant_matches_separate_runs_of_its_scenario() {
     run_property_test(8, prop::collection::vec(any_comparison_variant_toml(), 2), |variants| {
         for row in compare_variants(variants.iter().enumerate(), 3).rows {
             let scenario = parse("row.toml", &row.document, &[]);
-            let runs = [1, 2, 3].map(|seed| scenario.run(seed).expect("it runs"));
+            let runs = [1, 2, 3].map(|seed| scenario.run(seed).expect("the scenario runs"));
             let median = |of: fn(&rollproof::sim::Outcome) -> f64| {
                 let mut values = runs.each_ref().map(of);
                 values.sort_by(f64::total_cmp);

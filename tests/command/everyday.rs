@@ -56,12 +56,13 @@ fn command_in_report_file_reproduces_the_run() {
     let folder = result_folder(home.path());
     let digest = |folder: &Path| {
         let result: Json =
-            serde_json::from_str(&fs::read_to_string(folder.join("result.json")).expect("it is there")).expect("JSON");
+            serde_json::from_str(&fs::read_to_string(folder.join("result.json")).expect("the item exists"))
+                .expect("JSON");
         result["digest"].clone()
     };
-    let report = fs::read_to_string(folder.join("report.txt")).expect("it is there");
+    let report = fs::read_to_string(folder.join("report.txt")).expect("the item exists");
     let again = report.lines().last().and_then(|line| line.strip_prefix("reproduce, in this folder: rollproof "));
-    let words: Vec<&str> = again.expect("it ends in a command").split(' ').collect();
+    let words: Vec<&str> = again.expect("the report ends with a command").split(' ').collect();
     run_in(&folder, &[&words[..], &["--out", "out"]].concat()).assert_code(1);
     assert_eq!(digest(&result_folder(&folder)), digest(&folder));
 }
@@ -165,7 +166,7 @@ fn no_out_flag_writes_no_files() {
     let home = TestDir::with_files(&[("plan.toml", SINGLE_REPLICA)]);
     let CommandOutput { stdout: shown, stderr: said, .. } = home.run("run plan.toml --no-out").assert_code(1);
     assert!(shown.ends_with("\nreproduce: rollproof run plan.toml --seed 1\n") && said.is_empty(), "{shown}{said}");
-    assert_eq!(fs::read_dir(home.path()).expect("it is there").count(), 1);
+    assert_eq!(fs::read_dir(home.path()).expect("the item exists").count(), 1);
 }
 
 #[test]
@@ -183,7 +184,7 @@ fn result_is_printed_even_if_it_cannot_be_saved() {
     let compare = ["compare", "plan.toml", "--strategies", "kops,kubeadm", "--seeds", "4", "--out", "out"];
     home.run_args(&compare).assert_code(5).assert_stdout_has("kubeadm");
     let CommandOutput { code, stdout: shown, .. } = home.run("prove plan.toml --shard 1/2 --out out");
-    assert_eq!((code, shown.as_str()), (Some(5), ""), "a part is nothing but its files");
+    assert_eq!((code, shown.as_str()), (Some(5), ""), "a shard prints nothing to stdout");
 }
 
 /// The proof asks for a billion seeds, so it would run for days without `--time-budget`.
@@ -221,7 +222,7 @@ fn resource_quantities_are_parsed_as_in_kubernetes() {
 /// A user who forgot to define client traffic must not take a passing verdict to mean that no requests are lost.
 #[test]
 fn scenario_without_traffic_warns_that_request_loss_is_untested() {
-    let (apps, _) = SINGLE_REPLICA.split_once("[[node_pool]]\nname = \"clients\"").expect("it is there");
+    let (apps, _) = SINGLE_REPLICA.split_once("[[node_pool]]\nname = \"clients\"").expect("the item exists");
     let home = TestDir::with_files(&[("plan.toml", &format!("{apps}[strategy]\nname = \"kops-1.15\"\n"))]);
     home.run("run plan.toml --no-out")
         .assert_code(0)

@@ -200,7 +200,7 @@ fn the_reason_for_accepting_unsimulated_input_is_kept_as_a_comment() {
         imported_scenario(&manifests, facts).gaps[0].accepted && !imported_scenario(&manifests, "").gaps[0].accepted
     );
     assert!(try_import(&manifests, facts).unwrap().scenario.contains("# a wrapper\\nstrict = true\n"));
-    assert!(import_warnings_text(&shop_manifests(), facts).contains("accepts nothing"), "the gap has been closed");
+    assert!(import_warnings_text(&shop_manifests(), facts).contains("accepts nothing"), "unused acceptances warn");
 }
 
 #[test]

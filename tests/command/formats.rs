@@ -18,19 +18,19 @@ fn render_all_formats(scenario: &Scenario, seed: u64) -> Vec<(&'static str, Stri
     let finished = rollproof::prove::review::run(scenario, seed, watch).expect("the scenario runs");
     let found = RenderedResult::Run(&finished.outcome, finished.trace.as_ref());
     let one = |format: &&formats::Format| {
-        (format.name, (format.render)(found, SAMPLE_SCENARIO_PATH_AND_COMMAND).expect("all runs have it"))
+        (format.name, (format.render)(found, SAMPLE_SCENARIO_PATH_AND_COMMAND).expect("the format renders"))
     };
     formats::CATALOG.iter().map(one).collect()
 }
 
 fn render_format(name: &str) -> String {
     let all = render_all_formats(&load("no-prestop", &[]), 2);
-    all.into_iter().find(|(form, _)| *form == name).expect("it is in the catalogue").1
+    all.into_iter().find(|(form, _)| *form == name).expect("the format is in the catalog").1
 }
 
 #[test]
 fn junit_has_a_case_per_invariant_and_fails_the_violated_ones() {
-    let read = junit_parser::from_reader(render_format("junit").as_bytes()).expect("it is JUnit's XML");
+    let read = junit_parser::from_reader(render_format("junit").as_bytes()).expect("the output is JUnit XML");
     let suite = &read.suites[0];
     assert_eq!((suite.name.as_str(), suite.tests, suite.failures), ("no-prestop", suite.cases.len() as u64, 2));
     let failed: Vec<&str> = suite
@@ -49,7 +49,7 @@ fn csv_files_parse_and_losses_by_cause_sum_to_the_total() {
     let rows = |name| {
         let text = render_format(name);
         let mut reader = csv::Reader::from_reader(text.as_bytes());
-        reader.records().map(|row| row.expect("a row like the head")).collect::<Vec<_>>()
+        reader.records().map(|row| row.expect("the row matches the header")).collect::<Vec<_>>()
     };
     let steps = rows("csv-steps");
     assert!(steps.iter().any(|row| &row[0] == "master-1" && &row[1] == "transition"));
@@ -64,7 +64,7 @@ fn csv_files_parse_and_losses_by_cause_sum_to_the_total() {
 /// microseconds.
 #[test]
 fn chrome_trace_has_all_event_types_and_valid_times() {
-    let read: serde_json::Value = serde_json::from_str(&render_format("trace")).expect("it is JSON");
+    let read: serde_json::Value = serde_json::from_str(&render_format("trace")).expect("the output is JSON");
     let events = read["traceEvents"].as_array().expect("a list");
     let of = |phase: &str| events.iter().filter(|event| event["ph"] == phase).count();
     assert!(
@@ -100,10 +100,10 @@ const NAMES_THAT_NEED_ESCAPING: [&str; 7] =
 fn run_with_every_name_set_to(name: &str) -> (Outcome, Trace) {
     let watch = rollproof::sim::RunOptions { trace: true, ..Default::default() };
     let finished = rollproof::prove::review::run(&load("no-prestop", &[]), 2, watch).expect("the scenario runs");
-    let (mut outcome, mut trace) = (finished.outcome, finished.trace.expect("it was asked for"));
+    let (mut outcome, mut trace) = (finished.outcome, finished.trace.expect("a trace was requested"));
     let whose = |share: &Share| std::iter::once((name.to_owned(), share.clone())).collect();
     outcome.scenario.name = name.to_owned();
-    outcome.requests.by_app = outcome.requests.by_app.values().map(whose).next().expect("an app");
+    outcome.requests.by_app = outcome.requests.by_app.values().map(whose).next().expect("the run has a workload");
     outcome.requests.by_client = outcome.requests.by_client.values().map(whose).next().expect("a client");
     outcome.upgrade.steps.iter_mut().for_each(|step| step.unit = name.to_owned());
     outcome.reasons.iter_mut().for_each(|reason| {
@@ -131,21 +131,21 @@ fn names_are_escaped_in_every_output_format() {
         let origin = ResultOrigin { path: name, command: name };
         let render = |format: &formats::Format| (format.render)(RenderedResult::Run(&outcome, Some(&trace)), origin);
         let all: Vec<_> =
-            formats::CATALOG.iter().map(|one| (one.name, render(one).expect("all runs have it"))).collect();
+            formats::CATALOG.iter().map(|one| (one.name, render(one).expect("the format renders"))).collect();
         for (form, text) in &all {
             assert!(!text.contains('\u{1b}'), "{form}: {text}");
             let acts =
                 |line: &str| form.starts_with("csv") && (line.starts_with(['=', '+', '@']) || line.contains(",="));
             assert!(!text.lines().any(acts), "{form}: {text}");
         }
-        let of = |name: &str| &all.iter().find(|(form, _)| *form == name).expect("it is there").1;
-        let junit = junit_parser::from_reader(of("junit").as_bytes()).expect("it is XML");
+        let of = |name: &str| &all.iter().find(|(form, _)| *form == name).expect("the format exists").1;
+        let junit = junit_parser::from_reader(of("junit").as_bytes()).expect("the output is JUnit XML");
         assert!(name.contains('\u{1b}') || junit.suites[0].name == name, "{}", junit.suites[0].name);
-        let (page, _) = of("markdown").split_once("Reproduce:\n\n").expect("it ends with the command");
+        let (page, _) = of("markdown").split_once("Reproduce:\n\n").expect("the report ends with the command");
         assert!(!page.contains("<script>") && !page.contains("[x](") && !page.contains(" @everyone"), "{page}");
         assert!(!of("html").contains("<script>alert"), "{name}");
         for json in ["sarif", "trace"] {
-            let read: serde_json::Value = serde_json::from_str(of(json)).expect("it is JSON");
+            let read: serde_json::Value = serde_json::from_str(of(json)).expect("the output is JSON");
             let safe = name.replace('\u{1b}', "\\u{1b}");
             assert!(
                 all_strings_in(&read).iter().any(|text| text.contains(name) || text.contains(&safe)),

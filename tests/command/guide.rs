@@ -297,7 +297,7 @@ fn guide_pages_fit_the_terminal_width() {
 #[test]
 fn the_guide_command_lists_prints_and_suggests_pages() {
     let workspace = ExampleDir::new();
-    let list = workspace.run("rollproof guide", 0).expect("it lists the pages");
+    let list = workspace.run("rollproof guide", 0).expect("the pages are listed");
     assert!(PAGES.iter().all(|page| list.contains(page.about)), "{list}");
     assert_eq!(workspace.run("rollproof guide model", 0).as_deref(), Ok(manual_page_text("model")));
     assert_eq!(workspace.run("rollproof guide validation.md", 0).as_deref(), Ok(manual_page_text("fidelity")));

@@ -52,7 +52,7 @@ fn the_scenario_that_is_printed_is_the_one_that_runs() {
         files.run("import web.yaml --to 1.34").assert_code(0).assert_stderr_has("     1  Deployment");
     assert!(!scenario.contains("hunter2") && !said.contains("hunter2"));
     let again = files.run("import -f web.yaml --to 1.34");
-    assert_eq!(again.stdout, scenario, "the same bytes");
+    assert_eq!(again.stdout, scenario, "a second import gives identical output");
     files.write("shop.toml", &scenario);
     let hash = |what: &str| {
         files.run_args(&["check", what, "--to", "1.34", "-o", "json"]).assert_code(0).json()["scenario"]["hash"].clone()
@@ -66,7 +66,7 @@ fn strict_import_exits_1_and_json_gives_each_values_origin() {
     files.run("import web.yaml --strict").assert_code(1);
     let data = files.run("import web.yaml -o json --quiet").json();
     let values = data["values"].as_array().expect("a list");
-    let replicas = values.iter().find(|value| value["key"] == "replicas").expect("it is there");
+    let replicas = values.iter().find(|value| value["key"] == "replicas").expect("replicas is listed");
     assert_eq!((&replicas["origin"], &replicas["place"]), (&"taken".into(), &"web.yaml:6".into()));
 }
 
@@ -104,8 +104,8 @@ fn unusable_files_exit_2_with_location_and_fix() {
 #[cfg(unix)]
 fn directory_symlinks_are_skipped_with_a_warning_and_devices_are_rejected() {
     let files = TestDir::with_files(&[("apps/web.yaml", SAFE_WEB_MANIFESTS)]);
-    std::os::unix::fs::symlink(files.path(), files.join("apps/back")).expect("links work");
-    std::os::unix::fs::symlink("/dev/zero", files.join("apps/endless.yaml")).expect("links work");
+    std::os::unix::fs::symlink(files.path(), files.join("apps/back")).expect("the symlink is created");
+    std::os::unix::fs::symlink("/dev/zero", files.join("apps/endless.yaml")).expect("the symlink is created");
     files
         .run("import apps")
         .assert_code(0)

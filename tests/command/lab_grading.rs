@@ -188,7 +188,7 @@ fn a_solved_lab_directory_does_not_pass_the_check_of_another_lab() {
     }
     let copied = StudentDir::start_lab("2");
     fs::copy(repository_root().join("tests/released/labs-0.2/lab-7/plan.toml"), copied.file("plan.toml"))
-        .expect("it is copied");
+        .expect("the file is copied");
     copied.assert_lab_check_result(1, "does not allow these changes");
 }
 
@@ -237,7 +237,7 @@ fn status_lists_every_student() {
     home.run("lab start 5 class/007/a/b/lab-5 class/Zoë/lab-5").assert_code(0);
     home.write("class/007/a/b/lab-5/answers.toml", rollproof::lab::CATALOG[4].answered());
     copy_files(&repository_root().join("tests/released/labs-0.2/lab-7"), &path("misnamed/lab-7"));
-    fs::rename(path("misnamed/lab-7/plan.toml"), path("misnamed/lab-7/plan.toml.txt")).expect("it is renamed");
+    fs::rename(path("misnamed/lab-7/plan.toml"), path("misnamed/lab-7/plan.toml.txt")).expect("the file is renamed");
     fs::create_dir(path("nothing")).expect("the directory is created");
     home.write("class/zipped.zip", "PK");
     let text = home.run("lab status class").assert_code(0).text();

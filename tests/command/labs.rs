@@ -14,7 +14,7 @@ fn parse_scenario(text: &str) -> Scenario {
 }
 
 fn check_lab(lab: &Lab, text: &str, answers: &str) -> LabCheck {
-    lab::check(lab, (text, &parse_scenario(text)), answers, &AtomicBool::new(false)).expect("it runs")
+    lab::check(lab, (text, &parse_scenario(text)), answers, &AtomicBool::new(false)).expect("the lab check runs")
 }
 
 #[test]
@@ -117,7 +117,7 @@ fn obvious_wrong_answers_do_not_pass_a_lab() {
     };
     let replaced = "\"cordon\", { drain = {} }, \"terminate\", { gate = [\"node-ready\"], every = \"10s\" }";
     for lab in [&of::etcd_backup::LAB, &of::skew::LAB] {
-        let (before, stages) = lab.start.split_once(UPGRADE_STAGE_TOML_HEADER).expect("its plan has stages");
+        let (before, stages) = lab.start.split_once(UPGRADE_STAGE_TOML_HEADER).expect("the lab's plan has stages");
         let after = stages.find("# A script").map_or("", |place| &stages[place..]);
         for stages in [
             one("masters", "\"cordon\", \"uncordon\""),
@@ -135,8 +135,9 @@ fn obvious_wrong_answers_do_not_pass_a_lab() {
         "{ swap = [\"etcd\", \"kube-apiserver\", \"kube-controller-manager\", \"kube-scheduler\"] }, \"kubelet\"";
     let steps = "\"kubelet\", { gate = [\"node-ready\", \"apps\"], every = \"10s\", times = 2, again = \"10s\" }";
     let workers = one("workers", steps).replace("\"a\"", "\"b\"");
-    let (before, _) = of::etcd_backup::LAB.start.split_once(UPGRADE_STAGE_TOML_HEADER).expect("its plan has stages");
-    let (_, after) = of::etcd_backup::LAB.start.split_once("# A script").expect("it has a fault");
+    let (before, _) =
+        of::etcd_backup::LAB.start.split_once(UPGRADE_STAGE_TOML_HEADER).expect("the lab's plan has stages");
+    let (_, after) = of::etcd_backup::LAB.start.split_once("# A script").expect("the lab's plan has a fault");
     let around = format!("{before}{}{workers}# {after}", one("masters", in_place_steps));
     let found = check_lab(&of::etcd_backup::LAB, &around, "");
     assert!(
@@ -150,7 +151,7 @@ fn obvious_wrong_answers_do_not_pass_a_lab() {
 #[test]
 fn weakening_traffic_or_objectives_does_not_pass_a_lab() {
     let set = |plan: &mut toml::Table, path: &str, value: &str| {
-        let value: toml::Table = toml::from_str(&format!("it = {value}")).expect("it is TOML");
+        let value: toml::Table = toml::from_str(&format!("it = {value}")).expect("the text is TOML");
         let mut keys = path.split('.').peekable();
         let mut table = plan;
         while let Some(key) = keys.next() {
@@ -176,7 +177,7 @@ fn weakening_traffic_or_objectives_does_not_pass_a_lab() {
             ("cluster.version.to", "'1.15.8'"),
             ("strategy.start", "'5h'"),
         ] {
-            let mut plan: toml::Table = toml::from_str(lab.solution).expect("it is TOML");
+            let mut plan: toml::Table = toml::from_str(lab.solution).expect("the text is TOML");
             set(&mut plan, path, value);
             let found = check_lab(lab, &plan.to_string(), &lab.answered());
             assert!(matches!(&found, LabCheck::Changed(paths) if !paths.is_empty()), "{}, {path}: {found:?}", lab.slug);
@@ -198,7 +199,7 @@ fn lab_commands_for_a_real_cluster_use_the_scenarios_node_and_pod_names() {
         )
         .ok()
         .and_then(|finished| finished.trace)
-        .expect("it runs");
+        .expect("the lab check runs");
         let names: Vec<&str> = trace.names.nodes.iter().chain(trace.names.pods.iter()).map(String::as_str).collect();
         let words = lab.real.split(|c: char| !(c.is_ascii_alphanumeric() || c == '-'));
         for word in words.filter(|word| ["master-", "workers-", "web-"].iter().any(|of| word.starts_with(of))) {
@@ -213,7 +214,11 @@ fn texts_fit_a_terminal_and_every_lab_has_a_goal_and_hints() {
     for lab in lab::CATALOG {
         assert!(lab.text.lines().all(|line| line.chars().count() <= 80), "{}", lab.slug);
         assert!(lab.text.contains("Goal: ") && lab.hints.len() >= 3, "{}", lab.slug);
-        assert!(lab.open.is_empty() != lab.questions.is_empty(), "{}: a plan to mend or a question", lab.slug);
+        assert!(
+            lab.open.is_empty() != lab.questions.is_empty(),
+            "{}: needs either editable keys or questions",
+            lab.slug
+        );
         let places = ["Exercise 18.0", "Activity 18.01", "beyond 18.0", "upgrade process"];
         assert!(places.iter().any(|place| lab.chapter.starts_with(place)), "{}: {}", lab.slug, lab.chapter);
     }
@@ -238,7 +243,7 @@ fn expected_lab_answers_match_the_program_output() {
     let compared = run(&["compare", &plan, "--strategies", strategies, "--seeds", "20"]);
     let refuted = |name: &str| compared.lines().any(|line| line.contains(name) && line.matches("20/20").count() == 2);
     assert!(refuted("in-place-no-drain") && !refuted("kops"), "{compared}");
-    let (_, why) = compared.split_once("  gke-surge\n").expect("its own lines");
+    let (_, why) = compared.split_once("  gke-surge\n").expect("the output has a gke-surge section");
     assert!(why.starts_with("    longest upgrade phases: surge-wait "), "{compared}");
 }
 

@@ -11,13 +11,14 @@ const REQUEST_DROPPING_OVERRIDES: [&str; 2] = ["app.web.pre_stop=\"0s\"", "app.w
 
 fn render_html_replay_page(name: &str, overrides: &[&str], seed: u64) -> String {
     let (outcome, trace) = run_traced(&load(name, overrides), seed);
-    replay::render(&outcome, &trace, "rollproof run it").expect("it can be drawn")
+    replay::render(&outcome, &trace, "rollproof run it").expect("the replay page renders")
 }
 
 fn json_embedded_in_html(page: &str) -> Json {
-    let (_, after) = page.split_once("<script type=\"application/json\" id=\"data\">").expect("they are there");
-    let (data, _) = after.split_once("</script>").expect("they end");
-    serde_json::from_str(data).expect("they are JSON")
+    let (_, after) =
+        page.split_once("<script type=\"application/json\" id=\"data\">").expect("the page has a data element");
+    let (data, _) = after.split_once("</script>").expect("the data element is closed");
+    serde_json::from_str(data).expect("the page data is JSON")
 }
 
 #[test]
@@ -47,7 +48,7 @@ fn replay_data_is_in_time_order_and_causes_precede_effects() {
     }
     let lost = |event: &&Json| event[1] == "loss";
     let losses = data["events"].as_array().expect("a list").iter().filter(lost).count();
-    let chains = data["chains"].as_object().expect("by event");
+    let chains = data["chains"].as_object().expect("chains is an object");
     assert!(losses > 0);
     let whole = |(end, chain): (&String, &Json)| {
         let chain: Vec<u64> = chain.as_array().expect("a list").iter().filter_map(Json::as_u64).collect();
@@ -73,7 +74,7 @@ fn applying_all_changes_in_the_html_replay_gives_the_final_node_state() {
     }
     let on = power.iter().zip(&version).zip(nodes).filter(|((power, _), _)| **power == 3);
     let upgraded = on.clone().filter(|((_, version), _)| *version == "\"1.15.7\"").count();
-    assert_eq!((on.count(), upgraded), (8, 6), "three masters, three workers, two clients that stay as they are");
+    assert_eq!((on.count(), upgraded), (8, 6), "3 control-plane nodes and 3 workers upgrade; 2 clients do not");
 }
 
 #[test]

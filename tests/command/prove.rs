@@ -74,13 +74,13 @@ fn proof_as_json(proof: &Proof) -> String {
 fn etcd_crash_during_a_three_node_upgrade_breaks_quorum_and_replays() {
     let proof = run_proof(&control_plane_only_scenario(3, ""), &prove_options(1, &["core"], &["etcd-quorum"]));
     assert_eq!(proof.verdict, Verdict::Refuted, "{}", proof.finding);
-    let found = proof.counterexample.expect("a refutation has one");
+    let found = proof.counterexample.expect("a refuted proof has a counterexample");
     assert_eq!((found.faults, found.law.as_str()), (1, "etcd-quorum"));
     assert!((2..12).contains(&found.chain.len()), "{:#?}", found.chain);
     assert!(found.chain.iter().any(|line| line.contains("etcd-member-stop")), "{:#?}", found.chain);
     let again = parse("counterexample.toml", &found.scenario, &[]);
     assert_eq!(again.faults.len(), 1);
-    let outcome = run(&again, found.seed, RunOptions::default()).expect("it runs").outcome;
+    let outcome = run(&again, found.seed, RunOptions::default()).expect("the scenario runs").outcome;
     assert_eq!((outcome.verdict, &outcome.digest), (Verdict::Refuted, &found.digest));
     assert_eq!(outcome.reasons[0].law, "etcd-quorum");
 }
@@ -110,9 +110,9 @@ fn fault_added_to_a_cloned_run_equals_the_same_fault_in_the_scenario() {
     ];
     let kinds: Vec<_> = kinds.iter().map(|name| find(name).expect("a kind")).collect();
     let aimed = TargetedFault::all(&kinds, &scenario.spec);
-    let mut base = Simulation::new(&scenario, 7, false).expect("it begins");
+    let mut base = Simulation::new(&scenario, 7, false).expect("the simulation starts");
     let mut compared = 0;
-    while let PauseReason::Phases(begun) = base.advance(&scenario, Time::NEVER).expect("it goes on") {
+    while let PauseReason::Phases(begun) = base.advance(&scenario, Time::NEVER).expect("the search or run continues") {
         for begun in begun {
             let unit = begun.unit.expect("a master");
             let one = &aimed[compared % aimed.len()];
@@ -121,10 +121,10 @@ fn fault_added_to_a_cloned_run_equals_the_same_fault_in_the_scenario() {
                 let fault = one.when(Trigger::Phase { unit, phase: begun.phase, offset });
                 let mut branch = base.clone();
                 branch.add_fault(fault.clone(), Some(begun.at + offset));
-                let branch = branch.complete(&scenario, RunOptions::default()).expect("it ends").outcome;
+                let branch = branch.complete(&scenario, RunOptions::default()).expect("the run finishes").outcome;
                 let table = with_faults(&scenario, &[fault.keys(&scenario.spec)]);
                 let whole = scenario::from_table("masters", table, &Extensions::new()).expect("a scenario");
-                let whole = run(&whole, 7, RunOptions::default()).expect("it ends").outcome;
+                let whole = run(&whole, 7, RunOptions::default()).expect("the run finishes").outcome;
                 assert_eq!(branch.digest, whole.digest, "{:?}", fault.keys(&scenario.spec));
                 assert_eq!(branch.requests, whole.requests);
                 compared += 1;
@@ -174,10 +174,13 @@ fn a_proof_that_was_stopped_and_resumed_gives_the_same_bytes() {
         let mut journal =
             InterruptingProofJournal { finished_batches: Vec::new(), stop_after_batches: after, stop: &stop };
         let mut work = ExecOptions { journal: &mut journal, stop: &stop, ..exec_options(2) };
-        assert!(matches!(prove(&scenario, &ask, &mut work), Err(SearchFailure::Stopped)), "after {after} batches");
+        assert!(
+            matches!(prove(&scenario, &ask, &mut work), Err(SearchFailure::Stopped)),
+            "stopped after {after} batches"
+        );
         stop.store(false, Ordering::Relaxed);
-        let resumed = try_prove(&scenario, &ask, 2, &mut journal).expect("it goes on");
-        assert_eq!(proof_as_json(&whole), proof_as_json(&resumed), "after {after} batches");
+        let resumed = try_prove(&scenario, &ask, 2, &mut journal).expect("the search or run continues");
+        assert_eq!(proof_as_json(&whole), proof_as_json(&resumed), "stopped after {after} batches");
     }
 }
 
@@ -207,7 +210,7 @@ fn certificate_verifies_unless_it_is_tampered_with() {
     let refused = |change: &dyn Fn(&mut Certificate), says: &str| {
         let mut changed = sound.clone();
         change(&mut changed);
-        let why = verify_certificate(&changed).expect_err("it was changed");
+        let why = verify_certificate(&changed).expect_err("the certificate was altered");
         assert!(why.contains(says), "{why}");
     };
     refused(&|it| it.batches[0].1.digest = "0".repeat(32), "differs");
@@ -239,7 +242,11 @@ fn proof_that_runs_out_of_time_is_undecided_and_still_verifies() {
         let over = || looks.fetch_add(1, Ordering::Relaxed) >= after;
         let mut work = ExecOptions { over: &over, ..exec_options(2) };
         let proof = prove(&scenario, &ask, &mut work).expect("a proof");
-        assert_eq!(verify_certificate(&certificate(&scenario, &ask, &proof)), Ok(()), "after {after} looks");
+        assert_eq!(
+            verify_certificate(&certificate(&scenario, &ask, &proof)),
+            Ok(()),
+            "time ran out after {after} checks"
+        );
         if proof.verdict == Verdict::Holds {
             whole = true;
             break;
@@ -247,7 +254,7 @@ fn proof_that_runs_out_of_time_is_undecided_and_still_verifies() {
         assert_eq!(proof.verdict, Verdict::Undecided);
         assert!(proof.undecided.iter().all(|why| why.contains("the time budget ran out")), "{:?}", proof.undecided);
     }
-    assert!(whole, "with time enough it holds");
+    assert!(whole, "the proof holds given enough time");
 }
 
 #[test]
@@ -260,7 +267,7 @@ fn every_fault_kind_and_target_round_trips_through_toml() {
         let back =
             scenario::from_table("back", with_faults(&scenario, std::slice::from_ref(&keys)), &Extensions::new());
         let back = back.unwrap_or_else(|refused| panic!("{keys:?}: {refused}"));
-        let read = back.faults.last().expect("it has the fault");
+        let read = back.faults.last().expect("the scenario has the fault");
         let name = |fault: &rollproof::fault::FaultSpec| fault.kind.entry.name;
         assert_eq!((name(read), read.target, read.trigger), (name(&fault), fault.target, fault.trigger), "{keys:?}");
         assert_eq!(read.lasting, fault.lasting, "{keys:?}");
@@ -274,7 +281,7 @@ fn fault_settings_round_trip_through_toml() {
     let keys = scenario.faults[0].keys(&scenario.spec);
     let back =
         scenario::from_table("back", with_faults(&control_plane_only_scenario(3, ""), &[keys]), &Extensions::new())
-            .expect("it reads");
+            .expect("the scenario parses");
     assert!(back.faults[0].values.flag("from_etcd"));
 }
 
@@ -283,9 +290,9 @@ fn a_counterexample_with_a_fault_that_takes_no_target_replays() {
     let scenario = control_plane_only_scenario(3, "[objective.faults.1]\ncompletion = \"must-complete\"\n");
     let proof = run_proof(&scenario, &prove_options(1, &["quota-refused"], &["completion"]));
     assert_eq!(proof.verdict, Verdict::Refuted, "{}", proof.finding);
-    let found = proof.counterexample.expect("a refutation has one");
+    let found = proof.counterexample.expect("a refuted proof has a counterexample");
     let again = parse("counterexample.toml", &found.scenario, &[]);
-    assert_eq!(run(&again, found.seed, RunOptions::default()).expect("it runs").outcome.digest, found.digest);
+    assert_eq!(run(&again, found.seed, RunOptions::default()).expect("the scenario runs").outcome.digest, found.digest);
 }
 
 #[test]
@@ -353,7 +360,7 @@ fn a_compared_scenario_wins_only_with_a_significant_difference() {
     let (enough, few) = (found(8), found(3));
     assert_eq!((enough.rows[0].name.as_str(), enough.ties.len()), ("three", 0));
     assert_eq!((few.rows[0].name.as_str(), few.ties.len()), ("three", 1));
-    assert_eq!(few.ties[0].ranked_by.expect("one is refuted").figure, ComparedMetric::Refuted);
+    assert_eq!(few.ties[0].ranked_by.expect("one variant is refuted").figure, ComparedMetric::Refuted);
     assert!(compare_text::render(&enough, false).contains(": three is the best of 2 variants\n"));
     let page = compare_text::render(&few, false).split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(page.contains(": no winner among 2 variants: 2 are statistically tied three ranks first"), "{page}");
@@ -383,8 +390,9 @@ fn compared_scenario_names_are_never_truncated_at_any_terminal_width() {
 #[test]
 fn a_rollout_that_makes_no_progress_can_be_explained() {
     let scenario = common::load("recreate", &["app.web.rollout.image=\"never-ready\""]);
-    let finished = run(&scenario, 1, RunOptions { trace: true, ..RunOptions::default() }).expect("it runs");
-    let reason = finished.outcome.reasons.iter().find(|reason| reason.law == "rollout-progress").expect("it breaks");
+    let finished = run(&scenario, 1, RunOptions { trace: true, ..RunOptions::default() }).expect("the scenario runs");
+    let reason =
+        finished.outcome.reasons.iter().find(|reason| reason.law == "rollout-progress").expect("the rollout stalls");
     assert!(!rollproof::prove::explain::reason(&finished, reason).is_empty());
 }
 
@@ -426,15 +434,15 @@ fn fault_counts_are_weighted_by_their_poisson_probability() {
         faults_per_hour: rate,
         ..prove_options(1, &["etcd-member-stop"], &[])
     };
-    let rare = run_proof(&scenario, &asked(Some(0.01))).weighed.expect("it was asked for");
-    let often = run_proof(&scenario, &asked(Some(2.0))).weighed.expect("it was asked for");
+    let rare = run_proof(&scenario, &asked(Some(0.01))).weighed.expect("a risk estimate was requested");
+    let often = run_proof(&scenario, &asked(Some(2.0))).weighed.expect("a risk estimate was requested");
     let chances = |weighed: &rollproof::prove::weighing::FailureProbability| {
         weighed.parts.iter().map(|part| part.chance).chain([weighed.more]).sum::<f64>()
     };
     for found in [&rare, &often] {
         assert!((chances(found) - 1.0).abs() < 1e-9 && found.parts.len() == 2, "{found:?}");
         assert!(found.fails[0] <= found.fails[1]);
-        assert_eq!(found.parts[0].fails[0], 0.0, "without a fault it holds");
+        assert_eq!(found.parts[0].fails[0], 0.0, "no run fails without a fault");
         // One etcd crash breaks quorum only while the upgrade has another control-plane node down, so only some of the
         // runs with one fault fail.
         assert!(found.parts[1].fails[0] > 0.2 && found.parts[1].fails[1] < 0.8, "{found:?}");
@@ -537,9 +545,9 @@ fn fail_fast_proof_stops_at_the_first_failing_batch_and_its_certificate_verifies
     assert!(fail_fast.stages[1].tally.runs < exhaustive.stages[1].tally.runs);
     // With fail-fast, the proof finds a failing fault before it has run most of the seeds without faults (stage 0).
     assert!(fail_fast.stages[0].tally.runs < 64 && fail_fast.stages[0].tally.runs < exhaustive.stages[0].tally.runs);
-    assert!(fail_fast.counterexample.as_ref().is_some_and(|found| found.shrunk.is_empty()), "as it was found");
+    assert!(fail_fast.counterexample.as_ref().is_some_and(|found| found.shrunk.is_empty()), "not minimized");
     let kept = certificate(&scenario, &ask, &fail_fast);
-    let (again, asked) = kept.question().expect("it is ours");
+    let (again, asked) = kept.question().expect("the certificate's inputs load");
     assert_eq!(kept.disagreement(&prove_with_search_mode(&again, &asked, kept.manner())), None);
 }
 
@@ -571,8 +579,8 @@ fn counterexample_stays_unminimized_if_time_runs_out() {
     let over = || stop.load(Ordering::Relaxed);
     let late =
         prove(&scenario, &ask, &mut ExecOptions { progress: &progress, stop: &stop, over: &over, ..exec_options(2) });
-    let shrunk = |proof: Proof| proof.counterexample.expect("it is refuted").shrunk;
-    assert!(shrunk(late.expect("it answers")).is_empty() && !shrunk(run_proof(&scenario, &ask)).is_empty());
+    let shrunk = |proof: Proof| proof.counterexample.expect("the proof is refuted").shrunk;
+    assert!(shrunk(late.expect("the proof finishes")).is_empty() && !shrunk(run_proof(&scenario, &ask)).is_empty());
 }
 
 #[test]
@@ -583,7 +591,7 @@ fn minimization_removes_many_workloads_in_few_tries() {
         control_plane_only_scenario(3, &format!("[[node_pool]]\nname = \"w\"\ncount = 1\nupgrade = false\n{apps}"));
     let found = run_proof(&scenario, &prove_options(1, &["etcd-member-stop"], &["etcd-quorum"]))
         .counterexample
-        .expect("it is refuted");
+        .expect("the proof is refuted");
     assert!(found.shrunk[0] == "removed 60 of 60 workloads" && found.tries < 60, "{:?} {}", found.shrunk, found.tries);
 }
 

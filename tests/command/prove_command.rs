@@ -39,7 +39,7 @@ fn a_failed_proof_can_be_replayed_verified_and_explained() {
     let page = folder.run(&format!("{QUORUM_PROOF_COMMAND} --kinds etcd-member-stop")).stdout;
     assert!(page.starts_with("✗ REFUTED: masters"), "{page}");
     assert!(page.lines().all(|line| line.chars().count() <= 80), "{page}");
-    let (_, words) = page.split_once("reproduce: ").expect("it says how to see it again");
+    let (_, words) = page.split_once("reproduce: ").expect("the report has a reproduce command");
     let words = words.replace("\\\n", "").replace("rollproof ", "");
     assert_eq!(folder.run(words.trim()).code, Some(1), "{words}");
     let home = words.split(' ').nth(1).and_then(|file| Path::new(file).parent()).expect("a folder").to_owned();
@@ -47,7 +47,7 @@ fn a_failed_proof_can_be_replayed_verified_and_explained() {
     folder.run(&format!("verify {home}/certificate.json --every 2")).assert_code(0);
     let chain = folder.run(&format!("explain {home}")).stdout;
     assert!(chain.contains("etcd-member-stop") && chain.contains("[etcd documentation"), "{chain}");
-    assert!(!chain.contains("limit"), "its horizon is short, which explains nothing: {chain}");
+    assert!(!chain.contains("limit"), "the explanation must not cite the short horizon: {chain}");
 }
 
 #[test]
@@ -56,7 +56,7 @@ fn failure_probability_is_reported_and_its_certificate_verifies() {
     let asked = "prove masters.toml --kinds etcd-member-stop --bound 0.05 --seeds 200 --faults-per-hour 0.5";
     let page = folder.run(asked).stdout;
     assert!(page.contains("\nFAILURE PROBABILITY  ") && page.lines().all(|line| line.chars().count() <= 80), "{page}");
-    let (_, words) = page.split_once("reproduce: ").expect("one fault refutes it");
+    let (_, words) = page.split_once("reproduce: ").expect("one fault refutes the plan");
     let words = words.replace("\\\n", "");
     let home = words.split(' ').nth(2).and_then(|file| Path::new(file).parent()).expect("a folder").to_owned();
     folder.run(&format!("verify {}/certificate.json", home.to_string_lossy())).assert_code(0);
@@ -69,15 +69,16 @@ fn failure_probability_is_reported_and_its_certificate_verifies() {
 fn interrupted_proof_exits_130_and_saves_its_completed_runs() {
     let folder = dir_with_control_plane_scenario();
     let long = "prove masters.toml --faults 0 --bound 0.000001 --seeds 100000000";
-    let mut child = folder.command(long).stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("it starts");
+    let mut child =
+        folder.command(long).stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("the command starts");
     let finished = || saved_progress_lines(&folder, "output");
     while finished() < 2 {
         std::thread::sleep(std::time::Duration::from_millis(20));
-        assert!(child.try_wait().expect("it can be asked").is_none(), "it has not ended by itself");
+        assert!(child.try_wait().expect("the process can be polled").is_none(), "the command exited before the signal");
     }
-    let killed = Command::new("kill").args(["-INT", &child.id().to_string()]).status().expect("kill is there");
+    let killed = Command::new("kill").args(["-INT", &child.id().to_string()]).status().expect("kill runs");
     assert!(killed.success());
-    assert_eq!(child.wait().expect("it ends").code(), Some(130));
+    assert_eq!(child.wait().expect("the command exits").code(), Some(130));
     assert!(finished() >= 2);
 }
 
@@ -96,7 +97,7 @@ fn saved_proof_progress_that_does_not_reproduce_is_an_error_naming_seed_and_faul
     let arguments = format!("{QUORUM_PROOF_COMMAND} --kinds etcd-member-stop");
     folder.run(&arguments).assert_code(1);
     let path = result_folder(folder.path(), "output").join("state.jsonl");
-    let state = std::fs::read_to_string(&path).expect("it is there");
+    let state = std::fs::read_to_string(&path).expect("the path exists");
     let forged = state.lines().map(|line| match line.split_once(' ') {
         Some((sum, text)) if sum.len() == 8 => {
             let text = text.replace("\"law\":\"etcd-quorum\"", "\"law\":\"version-skew\"");
@@ -104,7 +105,7 @@ fn saved_proof_progress_that_does_not_reproduce_is_an_error_naming_seed_and_faul
         }
         _ => format!("{line}\n"),
     });
-    std::fs::write(&path, forged.collect::<String>()).expect("it can be written");
+    std::fs::write(&path, forged.collect::<String>()).expect("the file is written");
     let ended = folder.run(&arguments);
     let told = ended.stderr;
     assert_eq!(ended.code, Some(70), "{told}");
@@ -133,7 +134,7 @@ fn a_proof_gives_the_same_bytes_for_any_number_of_threads_and_after_a_kill() {
     let proved = |out: &str, jobs: u32| {
         let ended = folder.run(&format!("{LONG_RUNNING_PROVE_ARGUMENTS} --out {out} --jobs {jobs}")).assert_code(0);
         let home = result_folder(folder.path(), out);
-        let bytes = |name: &str| std::fs::read(home.join(name)).expect("it is written");
+        let bytes = |name: &str| std::fs::read(home.join(name)).expect("the file was written");
         (ended.stdout, bytes("certificate.json"), bytes("result.json"), bytes("report.txt"))
     };
     let whole = proved("one", 1);
@@ -141,22 +142,22 @@ fn a_proof_gives_the_same_bytes_for_any_number_of_threads_and_after_a_kill() {
         assert_eq!(proved(&format!("with-{jobs}"), jobs), whole, "{jobs} threads");
     }
     let mut child = folder.command(&format!("{LONG_RUNNING_PROVE_ARGUMENTS} --out killed --jobs 2"));
-    let mut child = child.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("it starts");
+    let mut child = child.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("the command starts");
     let finished = || saved_progress_lines(&folder, "killed");
     while finished() < 3 {
-        assert!(child.try_wait().expect("it can be asked").is_none(), "it has not ended by itself");
+        assert!(child.try_wait().expect("the process can be polled").is_none(), "the command exited before the signal");
         std::thread::yield_now();
     }
     // Use SIGKILL, so that the process cannot clean up.
-    child.kill().expect("it is killed");
-    assert_eq!(child.wait().expect("it ends").code(), None, "it was killed before it ended");
+    child.kill().expect("the process is killed");
+    assert_eq!(child.wait().expect("the command exits").code(), None, "the process was killed before it finished");
     let kept = finished();
     assert!(
         !result_folder(folder.path(), "killed").join("result.json").exists(),
-        "a result is written when all is done"
+        "result.json is written only when the proof finishes"
     );
     assert_eq!(proved("killed", 2), whole);
-    assert!(finished() > kept, "it went on");
+    assert!(finished() > kept, "the proof resumed");
 }
 
 #[test]
@@ -166,8 +167,8 @@ fn comparisons_with_different_inputs_get_separate_folders() {
         let arguments = format!("compare masters.toml --vary cluster.control_plane.replicas={what}");
         folder.run(&arguments).assert_code(0);
     }
-    let homes = std::fs::read_dir(folder.join("output/masters")).expect("it is there").flatten();
-    assert_eq!(homes.count(), 3, "the fourth is the first again");
+    let homes = std::fs::read_dir(folder.join("output/masters")).expect("the path exists").flatten();
+    assert_eq!(homes.count(), 3, "the fourth comparison reuses the first one's folder");
 }
 
 #[test]
@@ -197,7 +198,7 @@ fn merged_proof_shards_equal_an_unsharded_proof() {
     ends(&format!("{ask} --shard 2/3 --out parts")).assert_code(0);
     let joined = ends("merge parts --out output");
     let kept = folder.join("output");
-    std::fs::rename(&kept, folder.join("joined")).expect("it is there");
+    std::fs::rename(&kept, folder.join("joined")).expect("the path exists");
     let whole = ends(&ask);
     assert_eq!((joined.code, joined.stdout), (Some(1), whole.stdout));
     let (own, theirs) = (read_tree(&kept), read_tree(&folder.join("joined")));

@@ -83,7 +83,7 @@ fn recurring_fault_fires_at_its_rate_and_recovers_in_between() {
     let mut text = scenario::resolved(&etcd_crash_scenario(1, "10m", "1m")).to_owned();
     text = text.replace("target = \"each\"", "target = \"master-1\"");
     let plan = parse("crashing", &text, &[]);
-    let breaks: u64 = (1..=200).map(|seed| run(&plan, seed).etcd.expect("it is shown").quorum_breaks).sum();
+    let breaks: u64 = (1..=200).map(|seed| run(&plan, seed).etcd.expect("etcd is observable").quorum_breaks).sum();
     // Quorum losses are a renewal process: 200 one-hour runs have 1,091 on average, with a standard deviation of 30.
     assert!(breaks.abs_diff(1_091) < 130, "{breaks}");
 }
@@ -94,7 +94,7 @@ fn a_timed_fault_that_targets_each_member_stops_all_of_them_at_once() {
     assert_eq!(rated.faults.len(), 3);
     let at_once = scenario::resolved(&rated).replace("every = \"20h\"", "at = \"10m\"");
     let plan = parse("at once", &at_once, &[]);
-    let etcd = run(&plan, 1).etcd.expect("it is shown");
+    let etcd = run(&plan, 1).etcd.expect("etcd is observable");
     assert_eq!((etcd.quorum_breaks, etcd.min_margin), (1, -2));
 }
 
@@ -128,15 +128,15 @@ fn exit_code_of_the_rare_subcommand_says_whether_the_probability_is_below_the_bo
 fn identical_recurring_faults_fire_independently() {
     let one =
         scenario::resolved(&etcd_crash_scenario(1, "10m", "1s")).replace("target = \"each\"", "target = \"master-1\"");
-    let fault = one.find("[[fault]]").expect("there is one");
+    let fault = one.find("[[fault]]").expect("the scenario has a fault");
     let end = one[fault + 9..].find("\n[").map_or(one.len(), |end| fault + 9 + end);
     let two = format!("{}\n{}", one, &one[fault..end]);
     let breaks = |text: &str| {
         let plan = parse("crashing", text, &[]);
-        (1..=20).map(|seed| run(&plan, seed).etcd.expect("it is shown").quorum_breaks).sum::<u64>()
+        (1..=20).map(|seed| run(&plan, seed).etcd.expect("etcd is observable").quorum_breaks).sum::<u64>()
     };
     let (one, two) = (breaks(&one), breaks(&two));
-    assert!(two > one * 3 / 2, "{one} crashes of one, {two} of two");
+    assert!(two > one * 3 / 2, "quorum losses: {one} with one fault, {two} with two");
 }
 
 #[test]

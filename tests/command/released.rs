@@ -15,7 +15,7 @@ fn certificate_from_an_older_simulator_version_is_verified_by_repeating_the_proo
     let file = fixture_path("certificate.json");
     home.run_args(&["verify", &file.to_string_lossy()]).assert_code(0).assert_has("created with model version 1,");
     // Change the certificate's verdict, so that `verify` must report that simulating again gives another one.
-    let altered = std::fs::read_to_string(&file).expect("it is there").replace("\"holds\"", "\"refuted\"");
+    let altered = std::fs::read_to_string(&file).expect("the file is readable").replace("\"holds\"", "\"refuted\"");
     home.write("other.json", altered);
     home.run("verify other.json")
         .assert_code(1)
@@ -43,7 +43,7 @@ fn certificates_of_every_earlier_release_still_verify() {
 #[test]
 fn a_baseline_from_an_older_simulator_version_is_compared_with_a_note() {
     let home = TestDir::new();
-    std::fs::copy(fixture_path("baseline.json"), home.join("baseline.json")).expect("there is room");
+    std::fs::copy(fixture_path("baseline.json"), home.join("baseline.json")).expect("the fixture is copied");
     let plan = common::path("flaws/no-pre-stop-repaired");
     let plan = plan.to_string_lossy();
     let asked = ["prove", &plan, "--faults", "0", "--seeds", "30", "--bound", "0.2", "--no-static"];

@@ -130,9 +130,9 @@ fn unsimulated_input_is_accepted_by_flag_env_var_or_scenario_key_but_not_by_a_wr
 #[test]
 fn unsimulated_input_is_kept_in_the_resolved_scenario_and_affects_library_verdicts() {
     let scenario = parse("plan", &format!("{PASSING_SCENARIO_TOML}{UNSIMULATED_INPUT_TOML}"), &[]);
-    assert_eq!(scenario.run(1).expect("it runs").verdict, Verdict::Undecided);
+    assert_eq!(scenario.run(1).expect("the scenario runs").verdict, Verdict::Undecided);
     let accepted = scenario.accepting(&["unrendered".to_owned()]).expect("a known id");
-    assert_eq!(accepted.run(1).expect("it runs").verdict, Verdict::Holds);
+    assert_eq!(accepted.run(1).expect("the scenario runs").verdict, Verdict::Holds);
     let again = parse("plan", scenario::resolved(&accepted), &[]);
     assert_eq!(again.gaps, accepted.gaps);
 }
@@ -234,8 +234,12 @@ fn a_violation_caused_only_by_the_assumed_node_count_is_reported_as_an_assumptio
         assert_eq!(assumptions(&ran, "node-count")[0]["flips_verdict"], json!(true));
         assert_eq!(input.run(command, &["--strict"]).code, Some(3), "{command:?}");
     }
-    assert_eq!(input.run(&["run"], &["--set", "node_pool.workers.count=1"]).code, Some(1), "the count is known");
-    assert_eq!(input.run(&["run"], &["--set", "app.web.pdb.min_available=2"]).code, Some(1), "no count helps");
+    assert_eq!(
+        input.run(&["run"], &["--set", "node_pool.workers.count=1"]).code,
+        Some(1),
+        "the node count is explicit"
+    );
+    assert_eq!(input.run(&["run"], &["--set", "app.web.pdb.min_available=2"]).code, Some(1), "the PDB blocks");
 }
 
 #[test]
@@ -261,8 +265,12 @@ fn a_violation_caused_only_by_the_assumed_load_balancer_is_reported_as_an_assump
     let assumed = "ASSUMED The load balancer of workload `web` has connection";
     ran.assert_code(0).assert_says(assumed);
     input.dir.run_args(&["explain", &input.result_file_path("output", "result.json").to_string_lossy()]).assert_code(0);
-    assert_eq!(input.run(&["run"], &["--set", "app.web.load_balancer=elb-classic"]).code, Some(1), "it is known");
-    assert_eq!(input.run(&["run"], &["--set", "app.web.pre_stop=0s"]).code, Some(1), "the workload is to blame");
+    assert_eq!(
+        input.run(&["run"], &["--set", "app.web.load_balancer=elb-classic"]).code,
+        Some(1),
+        "the type is explicit"
+    );
+    assert_eq!(input.run(&["run"], &["--set", "app.web.pre_stop=0s"]).code, Some(1), "the workload is the cause");
 }
 
 #[test]

@@ -37,9 +37,9 @@ fn expect_success(working_dir: &TestDir, command_line: &str) -> String {
 
 /// Returns the directory under `out` that the process with `--shard NUMBER/N` wrote.
 fn shard_folder(home: &TestDir, out: &str, number: u32) -> PathBuf {
-    let inside = std::fs::read_dir(home.join(out).join("plan")).expect("it is there").flatten();
+    let inside = std::fs::read_dir(home.join(out).join("plan")).expect("the path exists").flatten();
     let named = |path: &PathBuf| path.to_string_lossy().contains(&format!("-part-{number}-of-"));
-    inside.map(|entry| entry.path()).find(named).expect("the part is there")
+    inside.map(|entry| entry.path()).find(named).expect("the shard's folder exists")
 }
 
 /// Splits a command over three processes with `--shard`, and asserts that `rollproof merge` gives the same output as
@@ -51,12 +51,12 @@ fn assert_merge_equals_unsharded(command_line: &str) {
     }
     let said = expect_rejected(home, "merge parts --out joined");
     assert!(said.contains("missing shards (of 3 in total): 2"), "{said}");
-    let (_, command) = said.split_once("`rollproof ").expect("it says how to make it");
+    let (_, command) = said.split_once("`rollproof ").expect("the error suggests a command");
     expect_success(home, &command.replace("\\\n", "").replace('`', ""));
     // Hide the scenario file: `rollproof merge` must need only the output of the `--shard` runs.
-    std::fs::rename(home.join("plan.toml"), home.join("gone")).expect("it can be moved");
+    std::fs::rename(home.join("plan.toml"), home.join("gone")).expect("the file is renamed");
     let joined = home.run("merge parts --out joined");
-    std::fs::rename(home.join("gone"), home.join("plan.toml")).expect("it can be moved");
+    std::fs::rename(home.join("gone"), home.join("plan.toml")).expect("the file is renamed");
     let whole = home.run(&format!("{command_line} --out whole"));
     assert_eq!((joined.code, joined.stdout.len()), (whole.code, whole.stdout.len()));
     let paths = |bytes: &[u8], out: &str| String::from_utf8_lossy(bytes).replace(out, "OUT");
@@ -88,9 +88,9 @@ fn killed_shard_counts_as_missing_and_resumes() {
     let whole = read_tree(&folder);
     // Imitate a process that was killed: it has not written its result (`part.json`), and its progress file ends in the
     // middle of a line.
-    std::fs::remove_file(folder.join("part.json")).expect("it is there");
+    std::fs::remove_file(folder.join("part.json")).expect("the path exists");
     let state = folder.join("state.jsonl");
-    std::fs::write(&state, &whole[Path::new("state.jsonl")][..5000]).expect("it can be cut");
+    std::fs::write(&state, &whole[Path::new("state.jsonl")][..5000]).expect("the file is truncated");
     assert!(expect_rejected(home, "merge parts").contains("no completed shard found"));
     let said = expect_success(home, &words);
     assert!(said.contains("resuming an earlier comparison"), "{said}");
@@ -126,9 +126,9 @@ fn merge_refuses_partial_results_from_a_newer_simulator_version() {
         for number in [1, 2] {
             expect_success(home, &format!("{words} --shard {number}/2 --out {of}"));
             let state = shard_folder(home, of, number).join("state.jsonl");
-            let text = std::fs::read_to_string(&state).expect("it is there");
-            let (before, model) = text.split_once("\"model\":\"").expect("it says which model");
-            std::fs::write(&state, format!("{before}\"model\":\"1{model}")).expect("it can be written");
+            let text = std::fs::read_to_string(&state).expect("the path exists");
+            let (before, model) = text.split_once("\"model\":\"").expect("the state records the model");
+            std::fs::write(&state, format!("{before}\"model\":\"1{model}")).expect("the file is written");
         }
         let said = expect_rejected(home, &format!("merge {of} --out joined"));
         assert!(
@@ -147,10 +147,10 @@ fn merge_names_a_damaged_shard_file() {
     let home = &temp_workspace();
     expect_success(home, &format!("{COMPARE_COMMAND} --shard 1/1 --out parts"));
     let folder = shard_folder(home, "parts", 1);
-    let note = std::fs::read_to_string(folder.join("part.json")).expect("it is there");
-    std::fs::write(folder.join("part.json"), note.replace("schema = 1", "schema = 99")).expect("it can be written");
+    let note = std::fs::read_to_string(folder.join("part.json")).expect("the path exists");
+    std::fs::write(folder.join("part.json"), note.replace("schema = 1", "schema = 99")).expect("the file is written");
     assert!(expect_rejected(home, "merge parts --out joined").contains("part.json"));
-    std::fs::remove_file(folder.join("state.jsonl")).expect("it is there");
+    std::fs::remove_file(folder.join("state.jsonl")).expect("the path exists");
     assert!(expect_rejected(home, "merge parts --out joined").contains("state.jsonl"));
     assert!(expect_rejected(home, "merge nowhere --out joined").contains("no completed shard found"));
 }

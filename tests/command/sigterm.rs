@@ -16,7 +16,7 @@ fn assumed_sigterm_behaviour(pod: &str) -> OnSigterm {
          spec: {{selector: {{a: b}}, ports: [{{port: 80}}]}}}}\n"
     );
     let files = InputFiles::of_text("web.yaml", &text).unwrap_or_else(|error| panic!("{error}\n{text}"));
-    let imported = import(&files, &Options::default()).expect("it is imported");
+    let imported = import(&files, &Options::default()).expect("the import succeeds");
     let scenario = parse("web", &imported.scenario, &[]);
     scenario.spec.apps.iter().next().expect("one workload").on_sigterm
 }

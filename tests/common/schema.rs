@@ -56,7 +56,7 @@ pub fn mismatch(root: &Json, schema: &Json, value: &Json) -> Option<String> {
             }
             ("then" | "else", _) => None,
             ("$ref", wanted) => mismatch(root, root.pointer(&wanted.as_str()?[1..])?, value),
-            (other, _) => panic!("the checker does not know `{other}`"),
+            (other, _) => panic!("the schema checker does not support `{other}`"),
         };
         fails.map(|detail| format!("{keyword} {wanted:.60} against {value:.60} {detail}"))
     })

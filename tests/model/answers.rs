@@ -27,7 +27,7 @@ fn lossless_scenario(strategy: &str, extra_toml: &str) -> Scenario {
 fn run_advise(scenario: &Scenario, keep: &[&str]) -> Advice {
     let mut question = AdviseOptions::default();
     (question.seeds, question.keep) = (20, keep.iter().map(|path| (*path).to_owned()).collect());
-    advise(scenario, &question, &mut exec_options(2)).expect("it ends")
+    advise(scenario, &question, &mut exec_options(2)).expect("the search ends")
 }
 
 #[test]
@@ -61,7 +61,7 @@ fn unreached_concurrency_limit_does_not_change_the_result() {
     let text = scenario::document(&plan).replace("pre_stop = \"15s\"\n", "");
     let without = run(&parse("shop.toml", &text, &[]), 3);
     let with = run(&parse("shop.toml", &text, &["app.web.concurrency=1000000"]), 3);
-    assert!(without.requests.lost > 0, "there is something that could change");
+    assert!(without.requests.lost > 0, "the baseline run loses requests");
     assert_eq!(with.requests, without.requests);
 }
 
@@ -70,12 +70,12 @@ fn evicted_bare_pod_violates_availability_even_without_clients() {
     let bare = "[app.worker]\nkind = \"Pod\"\n";
     let outcome = run(&lossless_scenario("eks-managed", bare), 1);
     assert_eq!(outcome.verdict, Verdict::Refuted);
-    let reason = outcome.reasons.iter().find(|reason| reason.law == "availability").expect("it breaks");
+    let reason = outcome.reasons.iter().find(|reason| reason.law == "availability").expect("availability is violated");
     assert!(reason.message.contains("worker has only 0 of 1 pods"), "{}", reason.message);
     assert_eq!(
         run(&lossless_scenario("eks-managed", "[app.worker]\n"), 1).verdict,
         Verdict::Holds,
-        "a Deployment's pod comes back"
+        "a Deployment's pod is replaced"
     );
 }
 
@@ -118,9 +118,9 @@ fn single_fault_prove_options(kinds: &[&str]) -> ProveOptions {
 fn harm_that_a_fault_causes_without_an_upgrade_does_not_fail_the_upgrade() {
     let scenario = lossless_scenario("none", "[limits]\nhorizon = \"20m\"\n");
     let proof = prove(&scenario, &single_fault_prove_options(&["node-power-off", "pod-delete"]), &mut exec_options(2))
-        .expect("it ends");
+        .expect("the search ends");
     assert_eq!(proof.verdict, Verdict::Holds, "{}", proof.finding);
-    let day = proof.quiet_day.iter().find(|day| day.faults == "node-power-off").expect("it costs something");
+    let day = proof.quiet_day.iter().find(|day| day.faults == "node-power-off").expect("the fault has a cost");
     assert!((30.0..240.0).contains(&day.exposed_s) && !day.lasts, "{day:?}");
 }
 
@@ -129,10 +129,11 @@ fn fault_that_does_more_harm_during_an_upgrade_fails_it_and_stays_in_the_counter
     // Use only two workers, so that losing one while the other is drained takes down the workload's last pod.
     let plan =
         parse("shop.toml", &scenario::document(&lossless_scenario("kops", "")).replace("count = 4", "count = 2"), &[]);
-    let proof = prove(&plan, &single_fault_prove_options(&["node-power-off"]), &mut exec_options(2)).expect("it ends");
+    let proof =
+        prove(&plan, &single_fault_prove_options(&["node-power-off"]), &mut exec_options(2)).expect("the search ends");
     assert_eq!(proof.verdict, Verdict::Refuted, "{}", proof.finding);
-    let found = proof.counterexample.expect("a refutation has one");
-    assert!(proof.finding.contains(&found.plans_own.message), "the headline speaks of this plan: {}", proof.finding);
+    let found = proof.counterexample.expect("a refuted proof has a counterexample");
+    assert!(proof.finding.contains(&found.plans_own.message), "the finding describes this plan: {}", proof.finding);
     let small = parse("shop.toml", &found.scenario, &[]);
     assert_eq!((run(&small, found.seed).verdict, small.faults.len()), (Verdict::Refuted, 1));
     let mut calm = small;
@@ -169,7 +170,7 @@ fn a_cluster_that_is_never_healthy_gets_no_advice_and_no_verdict() {
         &scenario::document(&lossless_scenario("kops", "")),
         &["app.web.cpu=1900", "app.web.replicas=9"],
     );
-    let failed = advise(&scenario, &AdviseOptions::default(), &mut exec_options(2)).expect_err("its pods find no room");
+    let failed = advise(&scenario, &AdviseOptions::default(), &mut exec_options(2)).expect_err("the pods do not fit");
     assert!(failed.to_string().contains("never became healthy"), "{failed}");
 }
 
@@ -198,7 +199,7 @@ fn two_pods_with_one_volume_on_two_nodes_are_never_healthy() {
     let scenario = lossless_scenario("kops", "[app.ci]\nreplicas = 2\nspread = \"one-per-host\"\nvolume = {}\n");
     let scenario = parse("shop.toml", &scenario::document(&scenario), &["node_pool.workers.zones=1"]);
     let ran = rollproof::sim::run(&scenario, 1, rollproof::sim::RunOptions::default());
-    let error = ran.map(|_| "it runs").expect_err("the second pod waits for ever").to_string();
+    let error = ran.map(|_| "it runs").expect_err("the second pod stays Pending").to_string();
     assert!(error.contains("one ReadWriteOnce volume, which is attached to another node"), "{error}");
 }
 
@@ -208,7 +209,7 @@ fn advice_explains_why_a_single_volume_workload_cannot_scale() {
     let advice = run_advise(&lossless_scenario("eks-managed", database), &[]);
     assert!(!advice.holds());
     assert!(advice.changes.iter().all(|change| change.path != "app.db.replicas"), "{advice:#?}");
-    let remains = advice.remains.iter().find(|remains| remains.of == "db").expect("it remains");
+    let remains = advice.remains.iter().find(|remains| remains.of == "db").expect("db has a remaining problem");
     assert!(remains.why.contains("cannot share this data store's volume"), "{}", remains.why);
 }
 
@@ -223,13 +224,13 @@ fn pod_that_became_ready_just_before_a_node_partition_is_ready_after_it() {
         record.at.secs_f64() > 121.0
             && matches!(record.fact, rollproof::world::fact::Fact::PodReady { ready: true, .. })
     };
-    let records = calm.trace.expect("it was asked for").records;
-    let at = records.iter().find(ready).expect("the new pod").at.nanos() / 1_000_000;
+    let records = calm.trace.expect("a trace was requested").records;
+    let at = records.iter().find(ready).expect("the new pod becomes Ready").at.nanos() / 1_000_000;
     for (machine, after) in (1..=4).flat_map(|machine| (0..30).step_by(3).map(move |after| (machine, after))) {
         let cut = format!("fault=[{{kind=\"node-link-cut\",target=\"workers-{machine}\",at=\"{}ms\"}}]", at + after);
         let outcome = run(&parse("shop.toml", &text, &[alone[0], alone[1], &cut]), 1);
         let lasting = outcome.reasons.iter().find(|reason| reason.law == "availability");
-        assert!(lasting.is_none(), "workers-{machine}, {after} ms after it was Ready: {lasting:?}");
+        assert!(lasting.is_none(), "workers-{machine} partitioned {after} ms after the pod was Ready: {lasting:?}");
     }
 }
 
@@ -249,10 +250,10 @@ fn advise_suggests_a_key_for_an_unknown_path_in_the_keep_option() {
 fn proof_stops_sampling_seeds_after_a_batch_with_a_violation() {
     let careless = scenario::document(&lossless_scenario("eks-managed", "")).replace("pre_stop = \"15s\"\n", "");
     let asked = ProveOptions { faults: 0, seeds: 100_000, bound: 0.05, ..single_fault_prove_options(&[]) };
-    let proof = prove(&parse("shop.toml", &careless, &[]), &asked, &mut exec_options(2)).expect("it ends");
+    let proof = prove(&parse("shop.toml", &careless, &[]), &asked, &mut exec_options(2)).expect("the search ends");
     let runs: u64 = proof.stages.iter().map(|stage| stage.tally.runs).sum();
     assert_eq!(proof.verdict, Verdict::Refuted);
-    assert!(runs < 2_000, "{runs} runs, though the first ones refute");
+    assert!(runs < 2_000, "{runs} runs, although the first runs refute the plan");
 }
 
 #[test]
@@ -265,5 +266,5 @@ fn strategy_selects_cloud_defaults_and_the_report_lists_them() {
     assert_eq!(of("kops"), "");
     let own =
         run(&lossless_scenario("gke-surge", "[app.shop]\nservice = \"LoadBalancer\"\nload_balancer = \"nlb\"\n"), 1);
-    assert!(!own.presets.join(", ").contains("Services"), "the user's own wins: {:?}", own.presets);
+    assert!(!own.presets.join(", ").contains("Services"), "the user's setting wins: {:?}", own.presets);
 }

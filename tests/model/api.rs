@@ -28,13 +28,13 @@ fn base_builder() -> ScenarioBuilder {
 #[test]
 fn built_scenario_round_trips_through_toml() {
     let fault = Fault::new("node-power-off").target("host-of:web-0").at("2m").lasting("never");
-    let built = base_builder().fault(fault).set("app.web.cpu=250").build().expect("it is valid");
-    let read = Scenario::from_toml(&document(&built)).expect("what was built reads back");
+    let built = base_builder().fault(fault).set("app.web.cpu=250").build().expect("the scenario is valid");
+    let read = Scenario::from_toml(&document(&built)).expect("the built scenario parses");
     assert_eq!(built.hash, read.hash);
     assert_eq!(built.faults.len(), 1);
     // The two scenarios have differently formatted TOML, so remove the line numbers from the findings of their runs.
     let [built_outcome, read_outcome] = [built, read].map(|scenario| {
-        let mut outcome = scenario.run(3).expect("it runs");
+        let mut outcome = scenario.run(3).expect("the scenario runs");
         outcome.findings.iter_mut().for_each(|finding| finding.location = None);
         outcome
     });
@@ -43,8 +43,7 @@ fn built_scenario_round_trips_through_toml() {
 
 #[test]
 fn scenario_builder_reports_all_errors_at_once() {
-    let wrong =
-        base_builder().app(App::new("web").pre_stop("soon")).strategy("kopps").build().expect_err("two mistakes");
+    let wrong = base_builder().app(App::new("web").pre_stop("soon")).strategy("kopps").build().expect_err("two errors");
     let said = wrong.to_string();
     assert!(said.contains("soon") && said.contains("kopps"), "{said}");
 }
@@ -56,7 +55,7 @@ fn builder_rejects_an_invalid_name_without_panicking() {
 
 #[test]
 fn invalid_prove_and_compare_arguments_are_errors() {
-    let scenario = base_builder().build().expect("it is valid");
+    let scenario = base_builder().build().expect("the scenario is valid");
     let (kinds, laws) = (ask::kinds(&[]).expect("none"), None);
     let asked = ProveOptions {
         faults: 0,
@@ -78,11 +77,12 @@ fn two_ready_pods_invariant() -> Invariant {
 
 #[test]
 fn custom_invariant_fails_at_the_same_time_with_or_without_a_trace() {
-    let strict = base_builder().build().expect("it is valid").with_law(two_ready_pods_invariant());
-    let plain = strict.run(1).expect("it runs");
-    let traced = sim::run(&strict, 1, RunOptions { trace: true, ..RunOptions::default() }).expect("it runs").outcome;
+    let strict = base_builder().build().expect("the scenario is valid").with_law(two_ready_pods_invariant());
+    let plain = strict.run(1).expect("the scenario runs");
+    let traced =
+        sim::run(&strict, 1, RunOptions { trace: true, ..RunOptions::default() }).expect("the scenario runs").outcome;
     let broken = |outcome: &Outcome| {
-        let reason = outcome.reasons.iter().find(|reason| reason.law == "web keeps both pods").expect("it is broken");
+        let reason = outcome.reasons.iter().find(|reason| reason.law == "web keeps both pods").expect("a violation");
         (outcome.verdict, reason.at_s, reason.cause.clone())
     };
     let ((refuted, at, untold), (_, same, told)) = (broken(&plain), broken(&traced));
@@ -92,12 +92,12 @@ fn custom_invariant_fails_at_the_same_time_with_or_without_a_trace() {
 
 fn passing_scenario() -> Scenario {
     let ready = "app.web.readiness={period='2s',failure_threshold=2}";
-    base_builder().set("app.web.pre_stop='10s'").set(ready).build().expect("it is valid")
+    base_builder().set("app.web.pre_stop='10s'").set(ready).build().expect("the scenario is valid")
 }
 
 #[test]
 fn unmet_eventually_invariant_fails_and_unmet_sometimes_invariant_is_undecided() {
-    let with = |law| passing_scenario().with_law(law).run(1).expect("it runs");
+    let with = |law| passing_scenario().with_law(law).run(1).expect("the scenario runs");
     let never = with(Invariant::eventually("ten pods", |truth| truth.ready("web") >= Some(10)));
     assert_eq!((never.verdict, never.reasons[0].at_s), (Verdict::Refuted, never.sim_seconds));
     let vacuous = with(Invariant::sometimes("a broken quorum", |truth| truth.etcd_margin() < 0));
@@ -122,8 +122,8 @@ fn proof_checks_custom_invariants() {
         statics: false,
         faults_per_hour: None,
     };
-    let proof = strict.prove(&asked).expect("it has an answer");
-    let found = proof.counterexample.expect("a run breaks it");
+    let proof = strict.prove(&asked).expect("the proof finishes");
+    let found = proof.counterexample.expect("a run violates the invariant");
     assert_eq!((proof.verdict, found.law.as_str()), (Verdict::Refuted, "web keeps both pods"));
 }
 
@@ -159,15 +159,15 @@ static NETWORK_DISCONNECT_FAULT: FaultEntry = FaultEntry {
 
 #[test]
 fn custom_strategy_runs_and_must_be_supplied_to_reparse_the_scenario() {
-    let scenario = base_builder().own_strategy(&NO_OP_STRATEGY).build().expect("it is valid");
-    let outcome = scenario.run(1).expect("it runs");
+    let scenario = base_builder().own_strategy(&NO_OP_STRATEGY).build().expect("the scenario is valid");
+    let outcome = scenario.run(1).expect("the scenario runs");
     assert_eq!((outcome.verdict, outcome.strategy.as_str()), (Verdict::Holds, "hands-off"));
     assert!((outcome.upgrade.seconds - 300.0).abs() < 1e-9, "without a `start` time counts from 0");
     let text = document(&scenario);
-    let refused = Scenario::from_toml(&text).expect_err("nobody else knows it");
+    let refused = Scenario::from_toml(&text).expect_err("the custom strategy is not registered");
     assert!(refused.to_string().contains("unknown strategy `hands-off`"), "{refused}");
-    let again = Scenario::from_toml_with(&text, &scenario.own).expect("with it the file reads");
-    assert_eq!(again.run(1).expect("it runs"), outcome);
+    let again = Scenario::from_toml_with(&text, &scenario.own).expect("the file parses with the extensions");
+    assert_eq!(again.run(1).expect("the scenario runs"), outcome);
 }
 
 #[test]
@@ -176,8 +176,8 @@ fn custom_fault_is_enumerated_and_recorded_in_the_certificate() {
         .own_fault(&NETWORK_DISCONNECT_FAULT)
         .law(two_ready_pods_invariant())
         .own_strategy(&NO_OP_STRATEGY);
-    let scenario = scenario.set("objective.faults.1={max_lost=0}").build().expect("it is valid");
-    let kinds = ask::kinds_with(&["pulled-cable".to_owned()], &scenario.own).expect("its kind");
+    let scenario = scenario.set("objective.faults.1={max_lost=0}").build().expect("the scenario is valid");
+    let kinds = ask::kinds_with(&["pulled-cable".to_owned()], &scenario.own).expect("the custom fault is known");
     let laws = Some(vec!["no-loss"]);
     let asked = ProveOptions {
         faults: 1,
@@ -189,15 +189,15 @@ fn custom_fault_is_enumerated_and_recorded_in_the_certificate() {
         statics: false,
         faults_per_hour: None,
     };
-    let proof = scenario.prove(&asked).expect("it ends");
+    let proof = scenario.prove(&asked).expect("the proof finishes");
     assert_eq!(proof.verdict, Verdict::Refuted);
-    let shown = proof.counterexample.as_ref().expect("a plan that is refuted");
+    let shown = proof.counterexample.as_ref().expect("the proof is refuted");
     assert!(shown.scenario.contains("kind = \"pulled-cable\""), "{}", shown.scenario);
     let written = certificate(&scenario, &asked, &proof);
     assert_eq!(written.asked.own, ["web keeps both pods", "hands-off", "pulled-cable"]);
-    let unknown = written.question().expect_err("the command does not know them").to_string();
+    let unknown = written.question().expect_err("the extensions are not registered").to_string();
     assert!(unknown.contains("uses the custom extension `web keeps both pods`"), "{unknown}");
-    let (again, _) = written.question_with(&scenario.own).expect("the program does");
+    let (again, _) = written.question_with(&scenario.own).expect("the extensions are registered");
     assert_eq!(again.hash, scenario.hash);
 }
 
@@ -207,7 +207,6 @@ fn invalid_custom_strategy_entry_is_a_scenario_error() {
         entry: &CatalogEntry { name: "kops", about: "Not kops.", details: "", settings: &[], sources: &[] },
         ..NO_OP_STRATEGY
     };
-    let said =
-        base_builder().own_strategy(&STRATEGY_WITH_DUPLICATE_NAME).build().expect_err("two mistakes").to_string();
+    let said = base_builder().own_strategy(&STRATEGY_WITH_DUPLICATE_NAME).build().expect_err("two errors").to_string();
     assert!(said.contains("two strategies are named `kops`") && said.contains("lacks a description"), "{said}");
 }

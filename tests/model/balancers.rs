@@ -101,7 +101,7 @@ traffic.users = { from = "outside", connections = "stream", streams = 400 }"#;
 fn deregistering_a_node_cuts_streams_on_aws_and_gcp_but_not_azure() {
     for preset in ["elb-classic", "google"] {
         let lost = streams_lost_on_cordon(&format!("preset = \"{preset}\""));
-        assert!((60..=140).contains(&lost), "{preset}: a quarter of 400: {lost}");
+        assert!((60..=140).contains(&lost), "{preset}: expected about a quarter of 400 streams lost, got {lost}");
     }
     assert_eq!(streams_lost_on_cordon("preset = \"azure\""), 0);
 }
@@ -128,6 +128,6 @@ fn a_readiness_gate_keeps_old_pods_until_the_new_ones_are_healthy_targets() {
     // Registering a new pod with this load balancer takes 40 s, longer than the old pod's preStop hook of 25 s.
     let slow_registration = "preset = \"google-http\", registration = \"40s\"";
     let without = rolling_restart_outage_secs(&format!("{slow_registration}, readiness_gate = false"));
-    assert!(without > 5.0, "the old target goes before the new one takes connections: {without}");
+    assert!(without > 5.0, "the old target stops before the new one is registered: {without}");
     assert_eq!(rolling_restart_outage_secs(slow_registration), 0.0);
 }

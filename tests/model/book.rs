@@ -41,14 +41,14 @@ fn control_plane_nodes_are_replaced_one_at_a_time_before_any_worker() {
         let (mut start, mut end) = (f64::MAX, 0.0_f64);
         for step in steps {
             start = start.min(step.start_s);
-            end = end.max(step.end_s.expect("it ended"));
+            end = end.max(step.end_s.expect("the step ended"));
         }
         (start, end)
     };
     let mut last = 0.0;
     for unit in &units {
         let (start, end) = spans(unit);
-        assert!(start >= last, "{unit} begins at {start} before the one before it ends at {last}");
+        assert!(start >= last, "{unit} starts at {start}, before the previous unit ends at {last}");
         last = end;
     }
 }

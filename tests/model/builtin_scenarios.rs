@@ -14,7 +14,10 @@ fn scenario_names() -> impl Iterator<Item = &'static str> {
 }
 
 fn toml_text_to_json(text: &str) -> Json {
-    toml::from_str::<toml::Value>(text).ok().and_then(|value| serde_json::to_value(value).ok()).expect("sound TOML")
+    toml::from_str::<toml::Value>(text)
+        .ok()
+        .and_then(|value| serde_json::to_value(value).ok())
+        .expect("the text is TOML")
 }
 
 #[test]
@@ -29,7 +32,7 @@ fn every_builtin_scenario_is_listed_and_loads_without_warnings() {
         let is_misconfigured = name.starts_with("flaws/") && !name.ends_with("-repaired");
         assert!(is_misconfigured || scenario.warnings.is_empty(), "{name}: {}", scenario.warnings);
         assert_eq!(scenario.name, name.rsplit('/').next().unwrap_or(name));
-        assert!(scenario.about.ends_with('?'), "{name} asks a question");
+        assert!(scenario.about.ends_with('?'), "{name}: `about` must be a question");
         assert_eq!(shipped::find(name).map(|one| one.about()), Some(scenario.about));
     }
 }
@@ -53,9 +56,9 @@ fn builtin_scenario_is_found_by_path_or_unique_short_name() {
 #[test]
 fn builtin_scenarios_start_with_a_comment_giving_question_expectation_and_sources() {
     for name in scenario_names() {
-        let text = std::fs::read_to_string(common::path(name)).expect("it is there");
+        let text = std::fs::read_to_string(common::path(name)).expect("the scenario is readable");
         let comment: Vec<&str> = text.lines().take_while(|line| line.starts_with('#')).collect();
-        for part in ["# AdviseOptions: ", "# Expected: ", "# Sources:"] {
+        for part in ["# Question: ", "# Expected: ", "# Sources:"] {
             assert!(comment.iter().any(|line| line.starts_with(part)), "{name} lacks {part}");
         }
     }
@@ -64,7 +67,7 @@ fn builtin_scenarios_start_with_a_comment_giving_question_expectation_and_source
 #[test]
 fn scenarios_that_model_the_measured_cluster_share_its_settings_and_node_pools() {
     let cluster = |name: &str| {
-        let file = toml_text_to_json(&std::fs::read_to_string(common::path(name)).expect("it is there"));
+        let file = toml_text_to_json(&std::fs::read_to_string(common::path(name)).expect("the scenario is readable"));
         (file["cluster"].clone(), file["node_pool"].clone())
     };
     let own = cluster("measured-cluster");
@@ -124,8 +127,8 @@ fn resolved_scenario_round_trips_and_resolving_is_idempotent() {
             rollproof::config::resolved(&again.strategy.values).len(),
             again.strategy.entry.entry.settings.len()
         );
-        assert!(!resolved(&again).contains("  # default"), "{name}: nothing is left to a default");
-        let third = parse("resolved.toml", resolved(&again), &[], None).expect("it was read once");
+        assert!(!resolved(&again).contains("  # default"), "{name}: a resolved scenario has no defaults");
+        let third = parse("resolved.toml", resolved(&again), &[], None).expect("the resolved scenario parses again");
         assert_eq!((resolved(&third), &third.hash), (resolved(&again), &again.hash));
     }
 }
@@ -187,13 +190,13 @@ fn overrides_apply_to_replicas_pdbs_probes_and_presets() {
     let (app, budgets) = web_app_and_pdbs(&["app.web.replicas=1", "app.web.pdb=\"none\""]);
     assert_eq!((app.replicas, budgets.iter().any(|budget| budget.name == "web")), (1, false));
     let (_, budgets) = web_app_and_pdbs(&["app.web.replicas=1", "app.web.pdb.min_available=1"]);
-    assert_eq!(budgets[0].rule, PdbRule::MinAvailable(Int(1)), "it replaces max_unavailable");
+    assert_eq!(budgets[0].rule, PdbRule::MinAvailable(Int(1)), "min_available replaces max_unavailable");
     let (_, budgets) = web_app_and_pdbs(&["app.web.pdb=\"none\"", "app.web.pdb.min_available=1"]);
-    assert_eq!(budgets[0].rule, PdbRule::MinAvailable(Int(1)), "a table replaces the word");
+    assert_eq!(budgets[0].rule, PdbRule::MinAvailable(Int(1)), "a table replaces the string value");
     let balancer =
         |overrides: &[&str]| common::load("measured-cluster", overrides).spec.control_plane.load_balancer.clone();
     let changed = balancer(&["cluster.control_plane.load_balancer.interval=\"7s\""]);
-    assert_eq!((changed.interval, changed.check), (Span::secs(7), HealthCheck::Readyz), "the preset stays");
+    assert_eq!((changed.interval, changed.check), (Span::secs(7), HealthCheck::Readyz), "the preset is kept");
     assert_eq!(balancer(&["cluster.control_plane.load_balancer=\"nlb\""]).on_down, OnDown::Cut);
     let (app, _) = web_app_and_pdbs(&["app.web.readiness=\"none\"", "app.web.traffic.new.rps=1000000"]);
     assert_eq!(app.readiness, None);
@@ -201,15 +204,17 @@ fn overrides_apply_to_replicas_pdbs_probes_and_presets() {
 
 #[test]
 fn skipped_minor_version_or_downgrade_is_rejected_at_the_override() {
-    let refused =
-        try_load("book-ch18", &["cluster.version.to=\"1.16.0\""], None).expect_err("it skips 1.15").to_string();
+    let refused = try_load("book-ch18", &["cluster.version.to=\"1.16.0\""], None)
+        .expect_err("the upgrade skips 1.15")
+        .to_string();
     assert!(
         refused.starts_with("--set #1:1:20: error[E0202]: cannot upgrade the control plane from 1.14.10 to 1.16.0"),
         "{refused}"
     );
     assert!(refused.contains("version skew policy") && refused.contains("help: upgrade to 1.15 first"), "{refused}");
-    let refused =
-        try_load("book-ch18", &["cluster.version.to=\"1.14.2\""], None).expect_err("it goes back").to_string();
+    let refused = try_load("book-ch18", &["cluster.version.to=\"1.14.2\""], None)
+        .expect_err("downgrades are rejected")
+        .to_string();
     assert!(refused.contains("cannot downgrade the control plane from 1.14.10 to 1.14.2"), "{refused}");
 }
 
@@ -230,7 +235,7 @@ fn replacing_the_strategy_keeps_the_settings_that_both_have() {
 fn schema_accepts_every_builtin_scenario_and_its_resolved_form() {
     let schema = schema();
     for name in scenario_names() {
-        let text = std::fs::read_to_string(common::path(name)).expect("it is there");
+        let text = std::fs::read_to_string(common::path(name)).expect("the scenario is readable");
         assert_eq!(mismatch(&schema, &schema, &toml_text_to_json(&text)), None, "{name}");
         assert_eq!(
             mismatch(&schema, &schema, &toml_text_to_json(resolved(&common::load(name, &[])))),
@@ -243,7 +248,7 @@ fn schema_accepts_every_builtin_scenario_and_its_resolved_form() {
 #[test]
 fn schema_rejects_misspelled_keys_and_invalid_values_at_any_depth() {
     let schema = schema();
-    let text = std::fs::read_to_string(common::path("book-ch18")).expect("it is there");
+    let text = std::fs::read_to_string(common::path("book-ch18")).expect("the scenario is readable");
     for (good, bad) in [
         ("[cluster.control_plane]\nreplicas", "[cluster.control_plane]\nreplica"),
         ("count = 3", "cuont = 3"),

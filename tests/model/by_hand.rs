@@ -15,12 +15,12 @@ const EXPERIMENT_START_SECS: f64 = 60.0;
 /// The start time and duration of each step in this phase, in seconds.
 fn phase_times(outcome: &Outcome, phase: &str) -> Vec<(f64, f64)> {
     let steps = outcome.upgrade.steps.iter().filter(|step| step.phase == phase);
-    steps.map(|step| (step.start_s, step.end_s.expect("it ended") - step.start_s)).collect()
+    steps.map(|step| (step.start_s, step.end_s.expect("the step ended") - step.start_s)).collect()
 }
 
 /// Returns the first message that the simulated upgrade tool printed, which summarizes its first drain.
 fn first_upgrade_tool_message(outcome: &Outcome) -> &str {
-    &outcome.upgrade.remarks.first().expect("each drain is remarked on").text
+    &outcome.upgrade.remarks.first().expect("each drain has a remark").text
 }
 
 #[test]
@@ -66,7 +66,7 @@ fn draining_a_single_replica_is_an_outage_until_its_replacement_is_ready() {
 fn a_node_that_was_drained_stays_cordoned_and_nothing_is_upgraded() {
     let (outcome, trace) = run_traced(&load("measured/drainone", &["strategy.nodes=\"workers-2, workers-1\""]), 1);
     let cordoned = event_times(&trace, |fact| matches!(fact, Fact::NodeCordoned { unschedulable: true, .. }));
-    assert_eq!(cordoned.len(), 2, "both before the first drain");
+    assert_eq!(cordoned.len(), 2, "both nodes are cordoned before the first drain");
     let first = event_times(&trace, |fact| matches!(fact, Fact::Evicted { .. }))[0];
     assert!(cordoned.iter().all(|at| *at < first), "{cordoned:?} {first}");
     assert_eq!(event_times(&trace, |fact| matches!(fact, Fact::NodeCordoned { unschedulable: false, .. })).len(), 0);
@@ -102,7 +102,7 @@ fn stopped_api_server_stays_in_rotation_for_two_to_four_seconds() {
         let out = event_times(&trace, |fact| matches!(fact, Fact::ServerInRotation { used: false, .. }));
         assert_eq!((stopping.len(), out.len()), (3, 3), "seed {seed}");
         for (stop, out) in stopping.iter().zip(&out) {
-            assert!((2.0..4.5).contains(&(out - stop)), "seed {seed}: {stop} to {out}");
+            assert!((2.0..4.5).contains(&(out - stop)), "seed {seed}: stopping at {stop}, out at {out}");
         }
     }
 }
@@ -116,7 +116,7 @@ fn workers_restarted_one_at_a_time_are_never_reported_not_ready() {
         assert_eq!((phase_times(&outcome, "draining").len(), outcome.upgrade.remarks.len()), (3, 3));
         for (start, restart_secs) in phase_times(&outcome, "transition") {
             // A worker's restart takes 5 s of downtime, 1 s for each of three services, and six commands.
-            assert!((8.08..8.25).contains(&restart_secs), "seed {seed}: {restart_secs} from {start}");
+            assert!((8.08..8.25).contains(&restart_secs), "seed {seed}: restart took {restart_secs} s, from {start}");
         }
         let unready = |fact: &Fact| matches!(fact, Fact::NodeReadyIs { ready, .. } if *ready != NodeReady::True);
         assert_eq!(event_times(&trace, unready), Vec::<f64>::new(), "seed {seed}");
@@ -131,8 +131,11 @@ fn undrained_pods_survive_a_kubelet_restart_but_are_unready_until_probed() {
     assert_eq!(outcome.pods.moves, 0);
     assert_eq!(event_times(&trace, |fact| matches!(fact, Fact::PodExited { .. })), Vec::<f64>::new());
     let unready = event_times(&trace, |fact| matches!(fact, Fact::PodReady { ready: false, .. }));
-    assert_eq!(unready.len(), 6, "each pod once: {unready:?}");
-    assert!(unready.iter().all(|at| *at > EXPERIMENT_START_SECS + 6.0), "not before a kubelet says so: {unready:?}");
+    assert_eq!(unready.len(), 6, "each pod becomes unready once: {unready:?}");
+    assert!(
+        unready.iter().all(|at| *at > EXPERIMENT_START_SECS + 6.0),
+        "no pod is unready before its kubelet reports: {unready:?}"
+    );
 }
 
 #[test]
@@ -143,7 +146,7 @@ fn in_place_upgrade_brings_every_node_to_the_target_version() {
     assert_eq!(outcome.skew_violations, 0);
     let registered = |fact: &Fact| matches!(fact, Fact::NodeRegistered { version, .. } if version.patch == 15);
     let at = event_times(&trace, registered);
-    assert_eq!(at.len(), 6, "three masters and three workers: {at:?}");
+    assert_eq!(at.len(), 6, "three control-plane nodes and three workers register: {at:?}");
     assert_eq!(event_times(&trace, |fact| matches!(fact, Fact::MachineLaunched { .. })), Vec::<f64>::new());
 }
 

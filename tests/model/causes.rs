@@ -47,7 +47,7 @@ fn causal_chain_origin_nodes(trace: &Trace, chain: &[usize]) -> (Option<NodeId>,
 fn causal_chain_of_a_pod_starts_at_its_own_nodes_upgrade_step() {
     for strategy in ["eks-managed", "kops"] {
         let run = finished(&scenario_with_pods_exiting_on_sigterm(strategy), 1, true);
-        let trace = run.trace.as_ref().expect("it was asked for");
+        let trace = run.trace.as_ref().expect("a trace was requested");
         let is_hit = |fact: &Fact| matches!(fact, Fact::Exposed { pod: Some(_), loss: LossCause::Refused, .. });
         let hit = trace.records.iter().enumerate().filter(|(_, record)| is_hit(&record.fact));
         let chains: Vec<Vec<usize>> = hit.map(|(place, _)| causal_chain_indices(trace, place)).collect();
@@ -82,7 +82,10 @@ fn explanation_names_the_components_that_were_unavailable() {
         let told = explain_request_loss_risk("book-ch18", &fault);
         let meanwhile = told.split_once("during that period:").map_or("", |(_, meanwhile)| meanwhile);
         assert!(meanwhile.contains(why) && meanwhile.contains(who), "{told}");
-        assert!(!meanwhile.contains("the kubelet on clients-1"), "who is cut off with it is no cause: {told}");
+        assert!(
+            !meanwhile.contains("the kubelet on clients-1"),
+            "a component behind the same partition is not a cause: {told}"
+        );
     }
 }
 

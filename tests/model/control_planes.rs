@@ -13,7 +13,7 @@ use crate::common::{self, assert_contains, finished, load_with_strategy, try_loa
 use crate::strategies::strategy_names;
 
 fn trace_records(finished: &FinishedRun) -> &[Record] {
-    &finished.trace.as_ref().expect("it was kept").records
+    &finished.trace.as_ref().expect("a trace was requested").records
 }
 
 /// The original control-plane nodes that were shut down, in order, numbered from 1.
@@ -37,7 +37,8 @@ fn strategies_keep_the_skew_policy_and_reject_skipping_a_minor_version() {
         let run = finished(&load_with_strategy("book-ch18", name, &[]), 1, true).outcome;
         assert_eq!(run.skew_violations > 0, breaks_the_skew_policy(name), "{name}: {}", run.skew_violations);
         let skip = ["cluster.version.to=\"1.16.0\""];
-        let refused = try_load("book-ch18", &skip, Some(name)).expect_err("it skips a minor").to_string();
+        let refused =
+            try_load("book-ch18", &skip, Some(name)).expect_err("the upgrade skips a minor version").to_string();
         assert!(refused.contains("does not allow kube-apiserver to skip a minor version"), "{name}: {refused}");
         assert!(refused.contains("strategy.hops") && refused.contains("except kOps"), "{name}: {refused}");
     }
@@ -69,7 +70,7 @@ fn listed_intermediate_versions_must_include_every_minor_version() {
         |hops: &str| try_load("hops", &[&format!("strategy.hops={hops}")], None).map_err(|refused| refused.to_string());
     assert!(load(r#"["1.15.7", "1.16.9"]"#).is_ok());
     assert!(load(r#"["1.15.7", "1.16.9", "1.17.17"]"#).is_ok());
-    let refused = load(r#"["1.16.9"]"#).expect_err("it skips 1.15");
+    let refused = load(r#"["1.16.9"]"#).expect_err("the upgrade skips 1.15");
     assert_contains(&refused, "from 1.14.10 to 1.16.9");
     assert_contains(&refused, "add a 1.15 version to `hops`");
     assert!(load(r#""all""#).is_err());
@@ -97,20 +98,20 @@ fn workload_using_a_removed_api_version_cannot_start_new_pods() {
     let run = finished(&scenario, 1, true);
     assert!(trace_records(&run).iter().any(|record| matches!(record.fact, Fact::ApiMissed { .. })));
     assert_ne!(run.outcome.verdict, Verdict::Holds);
-    let blocker = run.outcome.upgrade.blocker.expect("its budget lets no other pod go");
+    let blocker = run.outcome.upgrade.blocker.expect("the PDB blocks further evictions");
     assert!(blocker.contains("web"), "{blocker}");
     let served = finished(&common::load("book-ch18", &[uses]), 1, true).outcome;
-    assert_eq!(served.verdict, Verdict::Holds, "1.15 serves it still");
+    assert_eq!(served.verdict, Verdict::Holds, "1.15 still serves the API version");
 }
 
 #[test]
 fn kops_takes_down_one_etcd_member_at_a_time_and_honours_its_intervals() {
     let outcome = finished(&load_with_strategy("book-ch18", "kops", &[]), 1, true).outcome;
-    let etcd = outcome.etcd.as_ref().expect("kops shows etcd");
+    let etcd = outcome.etcd.as_ref().expect("kops reports etcd metrics");
     assert_eq!((etcd.min_members, etcd.quorum_breaks), (2, 0));
     let begins = |unit: &str| {
         let step = outcome.upgrade.steps.iter().find(|step| step.unit == unit && step.phase == "cordoned");
-        step.unwrap_or_else(|| panic!("{unit} has its turn")).start_s
+        step.unwrap_or_else(|| panic!("{unit} is never cordoned")).start_s
     };
     for (one, next) in [("master-1", "master-2"), ("master-2", "master-3")] {
         assert!(begins(next) - begins(one) >= 5.0 + 15.0 + 10.0, "{one}");
@@ -134,8 +135,8 @@ const FALSELY_PASSING_VALIDATION_FAULT: &str =
 fn failed_validation_stops_kops_before_the_second_control_plane_node() {
     let old = run_with_slow_boot("kops-2018", "[]");
     assert_eq!(old.outcome.upgrade.result, UpgradeResult::Failed);
-    assert_eq!(stopped_control_plane_nodes(&old), [1], "the second master is not touched");
-    assert_eq!(old.outcome.etcd.expect("it shows etcd").quorum_breaks, 0);
+    assert_eq!(stopped_control_plane_nodes(&old), [1], "the second control-plane node is not stopped");
+    assert_eq!(old.outcome.etcd.expect("the result has etcd metrics").quorum_breaks, 0);
     let new = finished(
         &load_with_strategy(
             "book-ch18",
@@ -152,9 +153,9 @@ fn failed_validation_stops_kops_before_the_second_control_plane_node() {
 fn false_positive_validation_breaks_quorum_only_in_kops_2018() {
     let old = run_with_slow_boot("kops-2018", &FALSELY_PASSING_VALIDATION_FAULT.replace("OFFSET", "5m26s"));
     assert!(stopped_control_plane_nodes(&old).starts_with(&[1, 2]), "{:?}", stopped_control_plane_nodes(&old));
-    assert!(old.outcome.etcd.expect("it shows etcd").quorum_breaks > 0);
+    assert!(old.outcome.etcd.expect("the result has etcd metrics").quorum_breaks > 0);
     let new = run_with_slow_boot("kops", &FALSELY_PASSING_VALIDATION_FAULT.replace("OFFSET", "41s"));
-    assert_eq!(new.outcome.etcd.expect("it shows etcd").quorum_breaks, 0);
+    assert_eq!(new.outcome.etcd.expect("the result has etcd metrics").quorum_breaks, 0);
     assert_eq!(new.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", new.outcome.upgrade.blocker);
 }
 
@@ -177,13 +178,13 @@ fn etcd_leaders_at_node_shutdowns(run: &FinishedRun) -> Vec<(u32, Option<MasterI
 fn cluster_api_with_surge_keeps_three_healthy_etcd_voters() {
     for seed in 1..=10 {
         let run = finished(&common::load("kcp-surge", &[]), seed, true);
-        let etcd = run.outcome.etcd.as_ref().expect("it shows etcd");
+        let etcd = run.outcome.etcd.as_ref().expect("the result has etcd metrics");
         assert_eq!(run.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", run.outcome.upgrade.blocker);
         assert_eq!((etcd.min_members, etcd.quorum_breaks), (3, 0), "seed {seed}");
         let stops = etcd_leaders_at_node_shutdowns(&run);
-        assert_eq!(stops.len(), 3, "seed {seed}: each old master goes once");
+        assert_eq!(stops.len(), 3, "seed {seed}: each old control-plane node stops once");
         for (master, leader) in stops {
-            assert_ne!(leader, Some(MasterId(master)), "seed {seed}: the leader is never on a machine that is deleted");
+            assert_ne!(leader, Some(MasterId(master)), "seed {seed}: the etcd leader's machine is never deleted");
         }
         let standing = |of: Membership| {
             trace_records(&run)
@@ -200,7 +201,7 @@ fn cluster_api_with_surge_keeps_three_healthy_etcd_voters() {
 fn cluster_api_without_surge_drops_to_two_etcd_voters() {
     for seed in 1..=10 {
         let run = finished(&common::load("kcp-surge", &["strategy.control_plane_max_surge=0"]), seed, true);
-        let etcd = run.outcome.etcd.as_ref().expect("it shows etcd");
+        let etcd = run.outcome.etcd.as_ref().expect("the result has etcd metrics");
         assert_eq!(run.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", run.outcome.upgrade.blocker);
         assert_eq!((etcd.min_members, etcd.quorum_breaks), (2, 0), "seed {seed}");
         assert!(etcd_leaders_at_node_shutdowns(&run).iter().all(|(master, leader)| *leader != Some(MasterId(*master))));
@@ -214,10 +215,12 @@ fn cluster_api_delays_an_etcd_member_removal_that_would_break_quorum() {
     let run = finished(&common::load("kcp-surge", &["strategy.control_plane_max_surge=0", fault]), 1, true);
     let removed =
         trace_records(&run).iter().find(|r| matches!(r.fact, Fact::MemberIs { standing: Membership::Removed, .. }));
-    let struck =
-        trace_records(&run).iter().find(|r| matches!(r.fact, Fact::FaultRepaired { .. })).expect("it is mended");
-    assert!(removed.expect("in the end it goes").at > struck.at);
-    assert_eq!(run.outcome.etcd.as_ref().expect("it shows etcd").quorum_breaks, 0);
+    let struck = trace_records(&run)
+        .iter()
+        .find(|r| matches!(r.fact, Fact::FaultRepaired { .. }))
+        .expect("the fault is repaired");
+    assert!(removed.expect("the member is eventually removed").at > struck.at);
+    assert_eq!(run.outcome.etcd.as_ref().expect("the result has etcd metrics").quorum_breaks, 0);
     assert_eq!(run.outcome.upgrade.result, UpgradeResult::Completed);
 }
 
@@ -229,14 +232,14 @@ fn up_to_1_28_new_etcd_members_join_as_voters_not_learners() {
         !trace_records(&run).iter().any(|r| matches!(r.fact, Fact::MemberIs { standing: Membership::Learner, .. }))
     );
     assert!(trace_records(&run).iter().any(|r| matches!(r.fact, Fact::QuorumIs { up: 3, voters: 4 })));
-    let etcd = run.outcome.etcd.expect("it shows etcd");
-    assert_eq!((etcd.min_margin, etcd.quorum_breaks), (0, 0), "three of four are up, and three make the majority");
+    let etcd = run.outcome.etcd.expect("the result has etcd metrics");
+    assert_eq!((etcd.min_margin, etcd.quorum_breaks), (0, 0), "three of four members are up, exactly a quorum");
 }
 
 #[test]
 fn zero_control_plane_surge_requires_three_nodes() {
     let overrides = ["strategy.control_plane_max_surge=0", "cluster.control_plane.replicas=1"];
-    let refused = try_load("kcp-surge", &overrides, None).expect_err("one master").to_string();
+    let refused = try_load("kcp-surge", &overrides, None).expect_err("one control-plane node is too few").to_string();
     assert!(refused.contains("requires at least 3 control-plane nodes"), "{refused}");
     let single = common::load("kcp-surge", &["cluster.control_plane.replicas=1"]);
     let outcome: Outcome = finished(&single, 1, true).outcome;

@@ -21,7 +21,7 @@ fn idle_time_before_an_upgrade_adds_no_events() {
     };
     let (hour, month) = (quiet(1), quiet(720));
     assert_eq!(hour.events, month.events);
-    assert!(month.requests.sent > 700 * hour.requests.sent, "its users were there all the time");
+    assert!(month.requests.sent > 700 * hour.requests.sent, "clients send requests for the whole month");
 }
 
 /// Backoffs, syncs and relists caused by the upgrade all end within half an hour of it.
@@ -52,5 +52,5 @@ fn events_grow_linearly_with_nodes() {
         workers as f64 / f64::from(nodes)
     };
     let (few, many) = (per_node(50), per_node(500));
-    assert!((many / few - 1.0).abs() < 0.03, "{few} events a node at 50, {many} at 500");
+    assert!((many / few - 1.0).abs() < 0.03, "{few} events per node with 50 nodes, {many} with 500");
 }

@@ -26,7 +26,7 @@ fn etcd_crash_scenario() -> Scenario {
         .fault(Fault::new("etcd-member-stop").target("master-2").every("50m"))
         .law(Invariant::always("all of etcd is up", |truth| truth.etcd_margin() >= 1))
         .build()
-        .expect("it is valid")
+        .expect("the scenario is valid")
 }
 
 /// The exact probability that the etcd member crashes during a run.
@@ -38,7 +38,7 @@ fn true_failure_rate() -> f64 {
 fn whether_each_seed_fails(scenario: &Scenario, repetition: u64) -> Vec<bool> {
     let seeds = repetition * SEEDS_PER_CONFIDENCE_INTERVAL + 1..=(repetition + 1) * SEEDS_PER_CONFIDENCE_INTERVAL;
     let fails = |seed| {
-        let outcome = scenario.run(seed).expect("it runs");
+        let outcome = scenario.run(seed).expect("the scenario runs");
         assert!((outcome.sim_seconds - RUN_LENGTH_S).abs() < 1e-6, "{}", outcome.sim_seconds);
         outcome.verdict == Verdict::Refuted
     };

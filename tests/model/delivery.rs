@@ -52,7 +52,7 @@ fn run_rollout(rollout_toml: &str, app_toml: &str) -> FinishedRun {
 }
 
 fn rollout_stages(finished: &FinishedRun) -> Vec<(Time, RolloutStage, u32)> {
-    let trace = finished.trace.as_ref().expect("it was asked for");
+    let trace = finished.trace.as_ref().expect("a trace was requested");
     let stage = |record: &rollproof::observe::trace::Record| match record.fact {
         Fact::RolloutIs { stage, percent, .. } => Some((record.at, stage, percent)),
         _ => None,
@@ -95,9 +95,9 @@ fn flagger_rolls_back_after_interval_times_threshold() {
     for (interval, threshold) in [(60, 1), (30, 3), (10, 2)] {
         let settings = format!("interval = \"{interval}s\"\nthreshold = {threshold}\nwindow = \"10s\"");
         let finished = run_rollout(&rollout_toml_table("flagger", &settings), HALF_OF_REQUESTS_FAIL_TOML);
-        let weighted = time_of_stage(&finished, RolloutStage::Weighted).expect("it gets its first weight");
+        let weighted = time_of_stage(&finished, RolloutStage::Weighted).expect("the canary gets its first weight");
         let first_failed = weighted + Span::secs(interval);
-        let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("it is rolled back");
+        let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("the rollout is rolled back");
         assert_eq!(aborted.since(first_failed), Span::secs(interval) * threshold);
         assert_eq!(canary_weights(&finished), [10]);
         // Until the rollback, the canary gets 10% of 200 requests per second and fails half: 10 errors per second.
@@ -105,7 +105,7 @@ fn flagger_rolls_back_after_interval_times_threshold() {
         let errors = lost_requests(&finished, LossCause::ServerError) as f64;
         assert!(
             (errors - expected_errors).abs() < 6.0 * expected_errors.sqrt() + 60.0,
-            "{errors} of about {expected_errors}"
+            "{errors} errors, expected about {expected_errors}"
         );
         assert!(finished.outcome.upgrade.remarks.iter().any(|it| it.text.contains("Flagger is rolling back web")));
     }
@@ -118,11 +118,11 @@ fn argo_aborts_when_failed_measurements_exceed_the_limit() {
         let steps = "steps = \"weight 20, pause 1m, analysis, weight 60, pause 1m\"\nrouter = \"mesh\"";
         let more = format!("{steps}\ninterval = \"20s\"\ncount = 6\nfailure_limit = {limit}");
         let finished = run_rollout(&rollout_toml_table("argo-canary", &more), HALF_OF_REQUESTS_FAIL_TOML);
-        let weighted = time_of_stage(&finished, RolloutStage::Weighted).expect("it gets its first weight");
-        let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("it aborts");
+        let weighted = time_of_stage(&finished, RolloutStage::Weighted).expect("the canary gets its first weight");
+        let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("the rollout aborts");
         let first = weighted + Span::mins(1);
         let late = aborted.since(first + Span::secs(20) * limit);
-        assert!(late < Span::secs(1), "limit {limit}: {late:?} after its measurement");
+        assert!(late < Span::secs(1), "limit {limit}: aborted {late:?} after the measurement");
         assert_eq!(canary_weights(&finished), [20]);
         assert_eq!(time_of_stage(&finished, RolloutStage::Completed), None);
     }
@@ -142,12 +142,12 @@ fn an_argo_rollout_completes_if_its_analysis_stays_within_the_failure_limit() {
 fn an_aborted_argo_canary_with_a_router_is_scaled_down_thirty_seconds_later() {
     let more = "steps = \"weight 20, pause 1m, analysis\"\nrouter = \"mesh\"";
     let finished = run_rollout(&rollout_toml_table("argo-canary", more), HALF_OF_REQUESTS_FAIL_TOML);
-    let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("it aborts");
-    let trace = finished.trace.as_ref().expect("it was asked for");
+    let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("the rollout aborts");
+    let trace = finished.trace.as_ref().expect("a trace was requested");
     let deleted = |record: &&rollproof::observe::trace::Record| {
         matches!(record.fact, Fact::PodDeleting { .. }) && record.at > aborted
     };
-    let first = trace.records.iter().find(deleted).expect("its pods go").at;
+    let first = trace.records.iter().find(deleted).expect("the canary pods are deleted").at;
     let after = first.since(aborted);
     assert!(after >= Span::secs(30) && after < Span::secs(31), "{after:?}");
     assert_eq!(finished.outcome.requests.lost, lost_requests(&finished, LossCause::ServerError));
@@ -168,8 +168,8 @@ fn without_a_router_argo_sets_weights_by_pod_count_and_keeps_most_pods_ready() {
 #[test]
 fn an_argo_canary_that_is_never_ready_is_degraded_at_its_deadline_and_loses_nothing() {
     let finished = run_rollout(&rollout_toml_table("argo-canary", "router = \"mesh\""), NEVER_READY_VERSION_TOML);
-    let late = time_of_stage(&finished, RolloutStage::Late).expect("its deadline passes");
-    let began = time_of_stage(&finished, RolloutStage::Began).expect("it begins");
+    let late = time_of_stage(&finished, RolloutStage::Late).expect("the progress deadline passes");
+    let began = time_of_stage(&finished, RolloutStage::Began).expect("the rollout starts");
     assert!(late.since(began) < Span::secs(602), "{:?}", late.since(began));
     assert_eq!((canary_weights(&finished), finished.outcome.requests.lost), (vec![], 0));
     assert_eq!(time_of_stage(&finished, RolloutStage::Aborted), None, "progressDeadlineAbort is false");
@@ -184,8 +184,8 @@ fn an_argo_canary_that_is_never_ready_is_degraded_at_its_deadline_and_loses_noth
 #[test]
 fn flagger_promotes_a_healthy_version_after_one_interval_per_weight_step() {
     let finished = run_rollout(&rollout_toml_table("flagger", ""), "");
-    let weighted = time_of_stage(&finished, RolloutStage::Weighted).expect("it gets its first weight");
-    let promoted = time_of_stage(&finished, RolloutStage::Promoted).expect("it is promoted");
+    let weighted = time_of_stage(&finished, RolloutStage::Weighted).expect("the canary gets its first weight");
+    let promoted = time_of_stage(&finished, RolloutStage::Promoted).expect("the rollout is promoted");
     assert_eq!(promoted.since(weighted), Span::mins(5));
     assert_eq!(canary_weights(&finished), [10, 20, 30, 40, 50, 0]);
     assert!(time_of_stage(&finished, RolloutStage::Completed).is_some());
@@ -195,8 +195,8 @@ fn flagger_promotes_a_healthy_version_after_one_interval_per_weight_step() {
 #[test]
 fn flagger_rolls_a_canary_that_is_never_ready_back_at_its_deadline() {
     let finished = run_rollout(&rollout_toml_table("flagger", ""), NEVER_READY_VERSION_TOML);
-    let began = time_of_stage(&finished, RolloutStage::Began).expect("it begins");
-    let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("it is rolled back");
+    let began = time_of_stage(&finished, RolloutStage::Began).expect("the rollout starts");
+    let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("the rollout is rolled back");
     let after = aborted.since(began);
     assert!(after >= Span::mins(10) && after <= Span::mins(12), "{after:?}");
     assert_eq!(finished.outcome.requests.lost, 0);
@@ -232,7 +232,7 @@ fn progress_deadline_is_reset_by_pauses_and_new_ready_pods() {
     let switch = run_rollout(&rollout_toml_table("argo-blue-green", aborts), slow_start_up);
     let (began, switched) =
         (time_of_stage(&switch, RolloutStage::Began), time_of_stage(&switch, RolloutStage::Weighted));
-    let took = switched.expect("it is switched").since(began.expect("it begins"));
+    let took = switched.expect("traffic is switched").since(began.expect("the rollout starts"));
     assert!(took > Span::secs(50), "{took:?}");
 }
 
@@ -244,7 +244,7 @@ fn abort_shifts_traffic_back_as_the_stable_replica_set_scales_up() {
         &rollout_toml_table("argo-canary", steps),
         &format!("{HALF_OF_REQUESTS_FAIL_TOML}\nstart_up = {{ uniform = [\"5s\", \"60s\"] }}"),
     );
-    let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("it aborts");
+    let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("the rollout aborts");
     let back: Vec<(Time, RolloutStage, u32)> = rollout_stages(&finished)
         .into_iter()
         .filter(|(at, stage, _)| *stage == RolloutStage::Weighted && *at > aborted)
@@ -252,13 +252,13 @@ fn abort_shifts_traffic_back_as_the_stable_replica_set_scales_up() {
     let weights: Vec<u32> = back.iter().map(|(_, _, percent)| *percent).collect();
     assert!(weights.len() > 2 && weights.is_sorted_by(|one, next| one > next), "{weights:?}");
     assert_eq!(weights.last(), Some(&0));
-    assert!(back[0].0.since(aborted) > Span::secs(5), "its first pod takes that long");
+    assert!(back[0].0.since(aborted) > Span::secs(5), "traffic waits for the first stable pod to start");
     assert_eq!(final_pod_count(&finished), 10);
 }
 
 /// The number of pods at the end of the run. The ten initial pods have no binding event in the trace.
 fn final_pod_count(finished: &FinishedRun) -> usize {
-    let trace = finished.trace.as_ref().expect("it was asked for");
+    let trace = finished.trace.as_ref().expect("a trace was requested");
     let count = |of: fn(&Fact) -> bool| trace.records.iter().filter(|record| of(&record.fact)).count();
     10 + count(|fact| matches!(fact, Fact::PodBound { .. })) - count(|fact| matches!(fact, Fact::PodDeleting { .. }))
 }
@@ -295,8 +295,8 @@ fn flagger_stops_a_version_that_is_too_slow() {
 #[test]
 fn a_blue_green_switch_moves_all_traffic_at_once_and_loses_no_requests() {
     let finished = run_rollout(&rollout_toml_table("argo-blue-green", ""), "");
-    let switched = time_of_stage(&finished, RolloutStage::Weighted).expect("it is switched");
-    let completed = time_of_stage(&finished, RolloutStage::Completed).expect("it completes");
+    let switched = time_of_stage(&finished, RolloutStage::Weighted).expect("traffic is switched");
+    let completed = time_of_stage(&finished, RolloutStage::Completed).expect("the rollout completes");
     let kept = completed.since(switched);
     assert!(kept >= Span::secs(30) && kept < Span::secs(31), "{kept:?}");
     assert_eq!((canary_weights(&finished), finished.outcome.requests.lost), (vec![100], 0));
@@ -305,8 +305,8 @@ fn a_blue_green_switch_moves_all_traffic_at_once_and_loses_no_requests() {
 #[test]
 fn service_is_switched_back_if_the_new_version_returns_errors() {
     let finished = run_rollout(&rollout_toml_table("service-switch", ""), HALF_OF_REQUESTS_FAIL_TOML);
-    let switched = time_of_stage(&finished, RolloutStage::Weighted).expect("it is switched");
-    let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("it is switched back");
+    let switched = time_of_stage(&finished, RolloutStage::Weighted).expect("traffic is switched");
+    let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("traffic is switched back");
     // The abort comes within one metric window of the switch.
     assert!(aborted.since(switched) < Span::secs(61), "{:?}", aborted.since(switched));
     // Half of 200 requests per second fail, for one minute.

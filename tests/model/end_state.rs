@@ -108,7 +108,7 @@ fn extra_capacity_follows_the_surge_and_leaves_out_a_managed_control_plane() {
         assert_eq!(outcome.peak_extra_nodes, peak, "{strategy}");
         let most = peak as f64 * outcome.sim_seconds / 3600.0;
         let hours = outcome.cost.extra_node_hours;
-        assert!(hours <= most && (hours > 0.0) == (peak > 0), "{strategy}: {hours} of at most {most}");
+        assert!(hours <= most && (hours > 0.0) == (peak > 0), "{strategy}: {hours} extra node-hours, limit {most}");
         assert_eq!(outcome.extra_cost, None);
     }
 }

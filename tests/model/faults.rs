@@ -120,7 +120,7 @@ fn memory_leak_causes_oom_kills_with_backoff_until_it_ends() {
     }
     assert!(lived.len() >= 3 && exits.iter().all(|at| *at <= recovery_time(&trace)), "{exits:?}");
     let restarts = event_times(&trace, |fact| matches!(fact, Fact::PodRestarted { .. }));
-    assert_eq!(restarts.len(), exits.len(), "the last start lives");
+    assert_eq!(restarts.len(), exits.len(), "every exit is followed by a restart");
 }
 
 #[test]
@@ -193,7 +193,7 @@ fn slow_disk_delays_writes_only_on_the_etcd_leader() {
     let (least, most) = slowest("etcd-leader");
     assert!(least >= 0.4 && most < 1.0, "{least} {most}");
     let leader = (1..=3).filter(|member| slowest(&format!("master-{member}")).0 >= 0.4).count();
-    assert_eq!(leader, 1, "one of three leads");
+    assert_eq!(leader, 1, "exactly one of three members is the leader");
 }
 
 #[test]
@@ -211,7 +211,7 @@ fn full_etcd_rejects_writes_and_leases_expire_but_pods_keep_serving() {
     assert!(lost.iter().filter(|at| (from..from + 12.0).contains(*at)).count() >= 2, "{lost:?}");
     assert_eq!(outcome.requests.lost, 0, "{:?}", outcome.reasons);
     let down = event_times(&trace, |fact| matches!(fact, Fact::ApiServes { answering: 0, .. }));
-    assert!(down.is_empty(), "reads go on: {down:?}");
+    assert!(down.is_empty(), "the API keeps serving reads: {down:?}");
 }
 
 /// Source: etcd raft: an election takes a timeout of 1 to 2 s and a round trip; linearizable reads and writes need a
@@ -247,7 +247,7 @@ fn nodes_in_a_partitioned_zone_are_unknown_until_it_heals() {
     assert_eq!(
         event_times(&trace, |fact| matches!(fact, Fact::PodRestarted { .. })).len(),
         0,
-        "what runs on them runs on"
+        "running pods are not restarted"
     );
 }
 
@@ -273,7 +273,7 @@ fn flapping_health_checks_repeatedly_take_an_api_server_out_of_rotation() {
     let (_, trace) = run_traced(&scenario_with_overrides("none", &strike, &["strategy.start='9m'"]), 1);
     let of = |fact: &Fact| match *fact {
         Fact::ServerInRotation { master: MasterId(1), used } => Some(used),
-        Fact::ServerInRotation { .. } => panic!("no other server is concerned"),
+        Fact::ServerInRotation { .. } => panic!("no other API server is affected"),
         _ => None,
     };
     let turns: Vec<(f64, bool)> = trace.records.iter().filter_map(|r| Some((r.at.secs_f64(), of(&r.fact)?))).collect();
@@ -319,10 +319,10 @@ fn etcd_corruption_is_detected_at_restart_and_holds_up_the_upgrade() {
     let (mended, trace) = run_traced(&base_scenario("kops", &strike("12m")), 1);
     let (sound, _) = run_traced(&base_scenario("kops", ""), 1);
     assert_eq!(mended.upgrade.result, UpgradeResult::Completed, "{:?}", mended.upgrade.blocker);
-    assert!(mended.upgrade.seconds > sound.upgrade.seconds + 60.0, "it waited for the data");
+    assert!(mended.upgrade.seconds > sound.upgrade.seconds + 60.0, "the upgrade waits for the data to be restored");
     let at = event_times(&trace, found);
     let begun = event_times(&trace, |fact| matches!(fact, Fact::MemberStopped { member: MasterId(1) }));
-    assert!(at.len() == 1 && at[0] > begun[0], "seen at its next start, not before: {at:?} {begun:?}");
+    assert!(at.len() == 1 && at[0] > begun[0], "detected at the member's next start, not before: {at:?} {begun:?}");
     let started = event_times(&trace, |fact| *fact == Fact::MemberStarted { member: MasterId(1) });
     assert!(started.iter().any(|at| (at - recovery_time(&trace)).abs() < 1e-6), "{started:?}");
     let (lost, _) = run_traced(&base_scenario("kops", &strike("never")), 1);
@@ -395,11 +395,11 @@ fn leader_with_a_slow_clock_keeps_leading_after_losing_its_lease() {
                 _ => false,
             })
         };
-        of(true)[0] - of(false).into_iter().find(|at| *at > 60.0).expect("another takes over")
+        of(true)[0] - of(false).into_iter().find(|at| *at > 60.0).expect("another replica acquires the Lease")
     };
-    assert!(overlap(&cut) < -1.0, "one at a time: {}", overlap(&cut));
+    assert!(overlap(&cut) < -1.0, "leaders must not overlap: {}", overlap(&cut));
     let followers_slow_too = overlap(&format!("{cut}{slow}"));
-    assert!(followers_slow_too < 0.0, "all clocks alike do no harm: {followers_slow_too}");
+    assert!(followers_slow_too < 0.0, "equally slow clocks cause no overlap: {followers_slow_too}");
     let leader_only = fault_toml("clock-drift", "target = \"kcm-leader\"\nat = \"1s\"");
     assert!(
         (1.0..12.0).contains(&overlap(&format!("{cut}{leader_only}"))),
@@ -418,7 +418,7 @@ fn never_ready_image_stalls_its_rollout_until_the_fault_ends() {
     assert!(listens.len() >= 3 && listens.iter().all(|at| *at > recovery_time(&trace)), "{listens:?}");
     assert!(
         event_times(&trace, |fact| matches!(fact, Fact::PodRestarted { .. })).is_empty(),
-        "it has no liveness probe"
+        "the pod has no liveness probe"
     );
 }
 

@@ -15,7 +15,7 @@ const SEEDS_PER_CONFIGURATION: u64 = 60;
 
 fn read_measurements(files: &[&str]) -> Vec<Measurement> {
     let texts = bundled().filter(|(name, _)| files.contains(name));
-    texts.flat_map(|(name, text)| read(name, text).expect("it reads")).collect()
+    texts.flat_map(|(name, text)| read(name, text).expect("the measurements parse")).collect()
 }
 
 fn compare_with_measurements(measurements: Vec<Measurement>, seeds: u64, jobs: usize) -> FidelityReport {
@@ -174,7 +174,7 @@ fn too_wide_a_simulated_distribution_fails_the_coverage_check_and_if_extreme_eac
     assert!(true_model.coverage.iter().all(|test| test.fits), "{:?}", true_model.coverage);
     // A simulated distribution that is 2.5 times too wide fits each metric. Only the coverage test detects it.
     assert!(wide.figures.iter().all(|row| row.verdict == MetricVerdict::Fits));
-    let half = wide.coverage.iter().find(|test| test.percent == 50).expect("it is tested");
+    let half = wide.coverage.iter().find(|test| test.percent == 50).expect("the interval's coverage is tested");
     assert!(!half.fits && half.p_many < FAMILY_ERROR && half.p_few > 0.5, "{half:?}");
     assert!(endless.figures.iter().all(|row| row.verdict == MetricVerdict::TooWide));
 }
@@ -182,7 +182,7 @@ fn too_wide_a_simulated_distribution_fails_the_coverage_check_and_if_extreme_eac
 #[test]
 fn too_narrow_a_simulated_distribution_fails_the_coverage_check() {
     let narrow = test_metrics(&synthetic_samples(0.3, 20));
-    let most = narrow.coverage.iter().find(|test| test.percent == 90).expect("it is tested");
+    let most = narrow.coverage.iter().find(|test| test.percent == 90).expect("the interval's coverage is tested");
     assert!(!most.fits && most.p_few < FAMILY_ERROR, "{most:?}");
 }
 
@@ -232,7 +232,7 @@ fn simulated_medians<const N: usize>(experiment: &str, params: &str, metric_name
     let result = r#"{"load": {"counts": {"ok": 1, "refused": 0, "reset": 0, "timeout": 0}, "sent": 1},
         "members": {"m1": {"longest_ok_gap": [1.0, 0.0], "failed": 1, "failed_sent": [0.0, 1.0], "fail_after": 7}}}"#;
     let line = format!(r#"{{"experiment": "{experiment}", "params": {params}, "result": {result}}}"#);
-    let found = compare_with_measurements(read("x", &line.replace('\n', " ")).expect("it reads"), 60, 2);
+    let found = compare_with_measurements(read("x", &line.replace('\n', " ")).expect("the measurements parse"), 60, 2);
     metric_names.map(|name| all_metrics(&found).find(|row| row.name == name).and_then(|row| row.median).expect(name))
 }
 
@@ -307,7 +307,7 @@ fn measurements_with_null_or_empty_fields_are_accepted() {
         r#"{"experiment":"coredns","params":{},"result":{"fresh":null,"reused":null}}"#,
         r#"{"experiment":"etcdset","params":{},"result":{"gap_secs":null,"steps":[]}}"#,
     ];
-    let found = compare_with_measurements(read("x", &lines.join("\n")).expect("it is JSON"), 3, 2);
+    let found = compare_with_measurements(read("x", &lines.join("\n")).expect("the text is JSON"), 3, 2);
     assert_eq!(found.families.len(), CATALOG.len());
 }
 
@@ -329,8 +329,8 @@ fn invalid_experiment_parameters_are_reported_with_their_line() {
         ),
     ];
     let text: String = bad.iter().map(|(line, _)| format!("{line}\n")).collect();
-    let Err(MeasurementErrors(problems)) = cases(read("x.jsonl", &text).expect("it is JSON")) else {
-        panic!("all are bad")
+    let Err(MeasurementErrors(problems)) = cases(read("x.jsonl", &text).expect("the text is JSON")) else {
+        panic!("every line is invalid")
     };
     assert_eq!(problems.len(), bad.len());
     for (number, (problem, (_, says))) in problems.iter().zip(bad).enumerate() {
@@ -398,13 +398,13 @@ mod page {
         let all = read_measurements(&rollproof::fidelity::bundled().map(|(name, _)| name).collect::<Vec<_>>());
         let page = fidelity_text::render(&compare_with_measurements(all, 20, 0), false);
         assert!(page.lines().all(|line| line.chars().count() <= 80), "{page}");
-        assert!(!page.contains('…'), "nothing is cut:\n{page}");
+        assert!(!page.contains('…'), "no line is truncated:\n{page}");
     }
 
     #[test]
     fn fidelity_json_keeps_its_stable_keys() {
         let found = compare_with_measurements(read_measurements(&["leasekill.jsonl"]), 20, 1);
-        let value: serde_json::Value = serde_json::from_str(&json::render(&found)).expect("it is JSON");
+        let value: serde_json::Value = serde_json::from_str(&json::render(&found)).expect("the text is JSON");
         let keys =
             |value: &serde_json::Value| value.as_object().expect("an object").keys().cloned().collect::<Vec<_>>();
         let mut all =
@@ -422,10 +422,10 @@ mod page {
     #[test]
     fn fidelity_plot_has_its_result_in_the_title_and_is_deterministic() {
         let found = compare_with_measurements(read_measurements(&["leasekill.jsonl"]), 20, 1);
-        let svg = fidelity_plot::svg(&found.families[0]).expect("it draws");
+        let svg = fidelity_plot::svg(&found.families[0]).expect("the chart renders");
         assert_contains(&svg, "leasekill: simulation fits the measurements for all 2 metrics");
         assert_contains(&svg, "fail-over");
-        assert_eq!(svg, fidelity_plot::svg(&found.families[0]).expect("it draws"));
-        assert!(fidelity_plot::png(&found.families[0]).expect("it draws").starts_with(b"\x89PNG"));
+        assert_eq!(svg, fidelity_plot::svg(&found.families[0]).expect("the chart renders"));
+        assert!(fidelity_plot::png(&found.families[0]).expect("the chart renders").starts_with(b"\x89PNG"));
     }
 }

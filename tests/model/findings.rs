@@ -245,7 +245,8 @@ fn advice_for_a_large_cluster_also_fixes_at_risk_workloads_that_no_seed_harmed()
     assert_eq!((advice.verdict, advice.after.seeds), (Verdict::Holds, 8), "{:#?}", advice.findings);
     assert_eq!(advice.changes.iter().filter(|change| change.path.ends_with(".pdb")).count(), 130);
     assert!(advice.changes.iter().all(|change| change.of != "sound"));
-    let presumed = advice.fixes.iter().find(|fix| fix.observed_in.is_some()).expect("one seed spares some workloads");
+    let presumed =
+        advice.fixes.iter().find(|fix| fix.observed_in.is_some()).expect("some workloads fail only on other seeds");
     assert!(presumed.finding.problem.starts_with("same risk as a") && presumed.finding.lost == 0, "{presumed:#?}");
 }
 

@@ -81,7 +81,7 @@ fn every_misconfigured_scenario_fails_and_its_repaired_version_passes() {
     for flaw in PLANTED_FLAWS {
         let proof = run_proof(&load_flaw_scenario(flaw.name), flaw);
         assert_eq!(proof.verdict, Verdict::Refuted, "{}: {}", flaw.name, proof.finding);
-        let found = proof.counterexample.unwrap_or_else(|| panic!("{}: no run shows it", flaw.name));
+        let found = proof.counterexample.unwrap_or_else(|| panic!("{}: no counterexample", flaw.name));
         assert_eq!(found.law, flaw.invariant, "{}", flaw.name);
         assert_eq!(found.faults as u32, flaw.fault_count, "{}", flaw.name);
         assert!(found.chain.iter().any(|line| line.contains(flaw.expected_text)), "{}: {:#?}", flaw.name, found.chain);
@@ -99,15 +99,15 @@ fn no_prestop_is_harmless_if_the_app_outwaits_the_slowest_kube_proxy() {
         run_proof(&scenario, &planted_flaw("no-pre-stop", "no-exposure", "")).verdict
     };
     let waits = "app.web.reaction='2s'";
-    assert_eq!(proof(&["app.web.reaction='10s'"]), Verdict::Holds, "slack of seconds");
-    assert_eq!(proof(&[waits]), Verdict::Holds, "quick proxies");
-    assert_eq!(proof(&[waits, "cluster.timings.proxy_sync='4s'"]), Verdict::Refuted, "slow ones are not");
+    assert_eq!(proof(&["app.web.reaction='10s'"]), Verdict::Holds, "the app serves seconds longer than needed");
+    assert_eq!(proof(&[waits]), Verdict::Holds, "kube-proxy syncs within 2 s");
+    assert_eq!(proof(&[waits, "cluster.timings.proxy_sync='4s'"]), Verdict::Refuted, "kube-proxy is too slow");
 }
 
 #[test]
 fn flaws_folder_contains_exactly_the_flawed_and_repaired_pairs() {
     let folder = repository_root().join("scenarios/flaws");
-    let files = std::fs::read_dir(folder).expect("the folder is there").flatten();
+    let files = std::fs::read_dir(folder).expect("the folder is readable").flatten();
     let found: BTreeSet<String> =
         files.filter_map(|file| file.path().file_stem().map(|stem| stem.to_string_lossy().into_owned())).collect();
     let twins = |flaw: &PlantedFlaw| [flaw.name.to_owned(), format!("{}-repaired", flaw.name)];
@@ -183,7 +183,7 @@ mod shrinking {
     }
 
     fn scenario_table(name: &str) -> Table {
-        rollproof::scenario::document(&load_flaw_scenario(name)).parse().expect("it is TOML")
+        rollproof::scenario::document(&load_flaw_scenario(name)).parse().expect("the text is TOML")
     }
 
     /// Generates valid mutations of the correct (`-repaired`) scenario for `flaw`. Each key change that introduces
@@ -214,7 +214,7 @@ mod shrinking {
         case: &Case,
     ) -> Result<(), TestCaseError> {
         let breaks = case.run().is_ok_and(|outcome| outcome.reasons.iter().any(|reason| reason.law == flaw.invariant));
-        let whole: Table = case.toml().parse().expect("it is TOML");
+        let whole: Table = case.toml().parse().expect("the text is TOML");
         let mended = || {
             scenario_with_key_changes(&whole, repairs)
                 .and_then(|scenario| Case { scenario, seed: case.seed }.run().ok())
@@ -242,7 +242,7 @@ mod shrinking {
             });
             let found = match searched {
                 Ok(drawn) => panic!("{}: not found in {drawn} cases", flaw.name),
-                Err(unsound) => unsound.found().unwrap_or_else(|| panic!("{}: no case was drawn", flaw.name)),
+                Err(unsound) => unsound.found().unwrap_or_else(|| panic!("{}: no case was generated", flaw.name)),
             };
             let toml = found.case.toml();
             let lines = toml.lines().filter(|line| !line.is_empty()).count();

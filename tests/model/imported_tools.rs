@@ -75,7 +75,7 @@ fn parse_imported_scenario(import: &Imported) -> Scenario {
 }
 
 fn import_and_run(manifests: &str) -> Outcome {
-    parse_imported_scenario(&import_yaml_text(manifests)).run(1).expect("it runs")
+    parse_imported_scenario(&import_yaml_text(manifests)).run(1).expect("the scenario runs")
 }
 
 fn assert_stalls(text: &str, blocker: &str) {
@@ -183,7 +183,10 @@ fn eksctl_groups_have_their_own_strategy_concurrency_and_pod_limit() {
     );
     assert_eq!(parse_imported_scenario(&found).spec.pools.iter().next().map(|pool| pool.max_pods), Some(11));
     assert!(is_not_simulated(&found, "spot"));
-    assert_eq!(parse_imported_scenario(&found).run(1).expect("it runs").upgrade.result, UpgradeResult::Completed);
+    assert_eq!(
+        parse_imported_scenario(&found).run(1).expect("the scenario runs").upgrade.result,
+        UpgradeResult::Completed
+    );
 }
 
 #[test]

@@ -51,9 +51,9 @@ fn eks_update_fails_and_keeps_old_nodes_if_the_quota_blocks_the_surge() {
     let scenario = base_scenario("eks-managed", "[cluster.cloud]\nquota = 6");
     let (outcome, trace) = run_traced(&scenario, 1);
     assert_eq!(outcome.upgrade.result, UpgradeResult::Failed);
-    let blocker = outcome.upgrade.blocker.expect("it says why");
+    let blocker = outcome.upgrade.blocker.expect("the blocker is reported");
     assert!(blocker.contains("instance quota is exhausted"), "{blocker}");
-    assert_eq!(launched_workers(&trace), [], "no worker was granted");
+    assert_eq!(launched_workers(&trace), [], "no worker was launched");
     assert!(refused_launches(&trace).iter().all(|(_, why)| *why == LaunchFailure::Quota));
     assert_eq!(outcome.pods.moves, 0);
 }
@@ -84,7 +84,7 @@ fn an_auto_scaling_group_launches_in_another_zone_and_a_group_of_one_zone_waits(
         (outcome.upgrade.result, refused_launches(&trace).len(), outcome.upgrade.seconds)
     };
     let moves = zone_of_the_last(&base_scenario("kops", &strike));
-    assert_eq!((moves.0, moves.1), (UpgradeResult::Completed, 0), "it goes elsewhere at once");
+    assert_eq!((moves.0, moves.1), (UpgradeResult::Completed, 0), "the group falls back to another zone immediately");
     let mut waits = base_scenario("kops", &strike);
     let spec = std::sync::Arc::make_mut(&mut waits.spec);
     let workers = spec.pools.ids().next().expect("a pool");
@@ -100,7 +100,7 @@ fn control_plane_node_waits_for_zone_capacity_with_no_etcd_tolerance() {
     let strike = fault_toml("zone-capacity", "target = \"zone-2\"\nat = \"master-2:transition\"\nlasting = \"40m\"");
     let (outcome, trace) = run_traced(&base_scenario("kops-1.15", &strike), 1);
     assert!(refused_launches(&trace).iter().all(|(_, why)| *why == LaunchFailure::Zone));
-    let etcd = outcome.etcd.expect("kops shows its etcd");
+    let etcd = outcome.etcd.expect("the result has etcd metrics");
     assert_eq!((etcd.quorum_breaks, etcd.min_margin), (0, 0));
 }
 
@@ -122,7 +122,7 @@ fn instances_with_a_bad_image_never_become_ready_nodes() {
         let registered = |fact: &Fact| matches!(fact, Fact::NodeRegistered { node, .. } if *node == first);
         assert_eq!(has(&registered), registers, "{effect}");
         assert!(!has(&|fact| *fact == Fact::NodeReadyIs { node: first, ready: NodeReady::True }), "{effect}");
-        assert_eq!(outcome.pods.moves, 0, "{effect}: nothing was drained for nodes that never came");
+        assert_eq!(outcome.pods.moves, 0, "{effect}: no pod moves if new nodes never become Ready");
     }
 }
 
@@ -138,7 +138,7 @@ fn node_group_replaces_unbooted_instances_but_keeps_unregistered_ones() {
         spec.pools[workers].group.health_check = rollproof::world::spec::HealthCheckKind::Boot;
         launched_workers(&run_traced(&scenario, 1).1).len()
     };
-    assert_eq!(launches("never-registers"), 6, "twice the zones");
+    assert_eq!(launches("never-registers"), 6, "launches are twice the number of zones");
     assert!(launches("never-boots") > 6);
 }
 
@@ -151,7 +151,7 @@ fn hung_reboot_stalls_kured_until_the_node_recovers() {
     assert_eq!(reboots("20m").upgrade.result, UpgradeResult::Completed);
     let never = reboots("never");
     assert_eq!(never.upgrade.result, UpgradeResult::Stalled);
-    assert!(never.upgrade.blocker.expect("it says why").contains("workers-1"));
+    assert!(never.upgrade.blocker.expect("the blocker is reported").contains("workers-1"));
 }
 
 #[test]
@@ -192,8 +192,8 @@ fn a_slow_node_drains_more_slowly_by_its_factor() {
     let drained = |more: &str| {
         let (outcome, _) = run_traced(&base_scenario("kops", more), 5);
         let of = |step: &&rollproof::sim::outcome::Step| step.unit == "workers-1" && step.phase == "draining";
-        let step = outcome.upgrade.steps.iter().find(of).expect("it is drained").clone();
-        step.end_s.expect("it ends") - step.start_s
+        let step = outcome.upgrade.steps.iter().find(of).expect("the node is drained").clone();
+        step.end_s.expect("the step ended") - step.start_s
     };
     let more = "target = \"workers-1\"\nat = \"10s\"\nlasting = \"never\"\nfactor = 20";
     let (plain, slow) = (drained(""), drained(&fault_toml("slow-node", more)));
@@ -206,7 +206,7 @@ fn eks_fails_if_no_surge_node_lands_in_an_old_nodes_zone() {
     let scenario = base_scenario("eks-managed", &strike);
     let (outcome, trace) = run_traced(&scenario, 1);
     // EKS fails because it waits for a new node in zone 1, while all six surge nodes launched in zones 2 and 3.
-    let blocker = outcome.upgrade.blocker.expect("it fails");
+    let blocker = outcome.upgrade.blocker.expect("the upgrade fails");
     assert!(blocker.contains("no new node is ready in zone 1"), "{blocker}");
     assert_eq!(launched_workers(&trace).len(), 6);
 }
@@ -235,7 +235,10 @@ fn eks_scale_in_follows_the_termination_policy() {
     oldest.sort_unstable();
     assert_eq!(oldest, [0, 1, 2, 3, 4, 5]);
     let newest = last_to_go("newest");
-    assert!(newest.len() == 6 && newest[..3].iter().any(|at| *at >= 6), "the replacements go first: {newest:?}");
+    assert!(
+        newest.len() == 6 && newest[..3].iter().any(|at| *at >= 6),
+        "the replacement instances are terminated first: {newest:?}"
+    );
 }
 
 /// If a PDB blocks the drain because a replacement pod is Pending, the blocker names both, and why the pod cannot be
@@ -245,7 +248,7 @@ fn stall_names_the_pdb_the_pending_pod_and_why_it_is_unschedulable() {
     let more = "[app.big]\nreplicas = 6\ncpu = 900\npdb = { max_unavailable = 1 }\n";
     let (outcome, _) = run_traced(&base_scenario("kubeadm", more), 1);
     assert_eq!(outcome.upgrade.result, UpgradeResult::Stalled);
-    let blocker = outcome.upgrade.blocker.expect("it stalls");
+    let blocker = outcome.upgrade.blocker.expect("the upgrade stalls");
     assert!(blocker.contains("PodDisruptionBudget big blocks eviction"), "{blocker}");
     assert!(blocker.contains("Pending: 0/") && blocker.contains("with insufficient cpu"), "{blocker}");
 }
@@ -415,8 +418,10 @@ fn a_new_node_is_ready_once_its_network_plugins_pod_has_started_there() {
     let workers = launched_workers(&trace);
     assert_eq!(workers.len(), 3);
     for node in workers {
-        let (ready, plugin) =
-            (node_first_ready_secs(&trace, node).expect("it joins"), started(node).expect("it has a plugin"));
+        let (ready, plugin) = (
+            node_first_ready_secs(&trace, node).expect("the node becomes Ready"),
+            started(node).expect("the CNI plugin starts"),
+        );
         assert!((plugin..plugin + 1.0).contains(&ready), "{plugin} {ready}");
     }
 }
@@ -433,12 +438,12 @@ fn nodes_that_cannot_pull_the_cni_image_stay_not_ready_and_fail_the_upgrade() {
     assert_eq!(
         ready,
         [true, false],
-        "the surge came before, and after the first that does not get Ready none is tried"
+        "the surge node predates the fault, and no node is launched after the first NotReady one"
     );
     let (_, sound) = run_traced(&base_scenario("kops", &strike), 1);
     assert!(
         launched_workers(&sound).iter().all(|node| node_first_ready_secs(&sound, *node).is_some()),
-        "a plugin of the image needs no pull"
+        "a CNI plugin in the node image needs no pull"
     );
 }
 

@@ -24,8 +24,8 @@ fn quick_prove_options() -> ProveOptions {
 #[test]
 fn a_failed_test_of_manifests_names_the_file_the_object_and_the_fix() {
     let scenario = web_scenario();
-    let of_run = scenario.run(1).expect("it runs").ensure_holds();
-    let of_proof = scenario.prove(&quick_prove_options()).expect("it runs").ensure_holds();
+    let of_run = scenario.run(1).expect("the simulation runs").ensure_holds();
+    let of_proof = scenario.prove(&quick_prove_options()).expect("the simulation runs").ensure_holds();
     for error in [of_run, of_proof].map(|result| result.expect_err("web has no preStop hook")) {
         let text = format!("{error:?}");
         assert_eq!(error.verdict(), Verdict::Refuted);
@@ -37,7 +37,7 @@ fn a_failed_test_of_manifests_names_the_file_the_object_and_the_fix() {
 #[test]
 fn an_undecided_run_fails_a_test_too() {
     let scenario = load("book-ch18", &[]).with_law(Invariant::sometimes("never", |_| false));
-    let error = scenario.run(1).expect("it runs").ensure_holds().expect_err("the condition never occurs");
+    let error = scenario.run(1).expect("the simulation runs").ensure_holds().expect_err("the condition never occurs");
     assert!(error.verdict() == Verdict::Undecided && error.to_string().contains("never"), "{error}");
 }
 
@@ -64,9 +64,14 @@ fn an_import_applies_the_facts_file_and_keeps_its_warnings() {
 fn advise_fixes_imported_manifests_and_rejects_an_unknown_key_in_the_keep_option() {
     let mut options = AdviseOptions::default();
     options.seeds = 2;
-    let advice = web_scenario().advise(&options).expect("it runs");
+    let advice = web_scenario().advise(&options).expect("the simulation runs");
     assert!(advice.holds() && advice.places["web"].starts_with(WEB_MANIFEST_PATH), "{advice:?}");
-    Scenario::from_toml(&advice.document).expect("it is valid").run(1).expect("it runs").ensure_holds().expect("holds");
+    Scenario::from_toml(&advice.document)
+        .expect("the scenario is valid")
+        .run(1)
+        .expect("the simulation runs")
+        .ensure_holds()
+        .expect("holds");
     options.keep = vec!["app.web.replicsa".to_owned()];
     assert!(matches!(web_scenario().advise(&options), Err(SearchError::Mistaken(why)) if why.contains("replicsa")));
 }
@@ -74,8 +79,9 @@ fn advise_fixes_imported_manifests_and_rejects_an_unknown_key_in_the_keep_option
 #[test]
 fn scenario_to_builder_changes_only_the_settings_that_are_set() {
     for scenario in [web_scenario(), load("book-ch18", &[])] {
-        assert_eq!(scenario.to_builder().build().expect("it is valid").hash, scenario.hash);
-        let changed = scenario.to_builder().app(App::new("extra")).strategy("gke-surge").build().expect("it is valid");
+        assert_eq!(scenario.to_builder().build().expect("the scenario is valid").hash, scenario.hash);
+        let changed =
+            scenario.to_builder().app(App::new("extra")).strategy("gke-surge").build().expect("the scenario is valid");
         assert_eq!((changed.spec.apps.len(), changed.strategy.name()), (scenario.spec.apps.len() + 1, "gke-surge"));
     }
 }
@@ -83,9 +89,10 @@ fn scenario_to_builder_changes_only_the_settings_that_are_set() {
 #[test]
 fn a_certificate_verifies_until_it_is_changed() {
     let scenario = load("book-ch18", &[]);
-    let proof = scenario.prove(&quick_prove_options()).expect("it runs");
+    let proof = scenario.prove(&quick_prove_options()).expect("the simulation runs");
     let json = to_json(&CertificateFile::new(&scenario, &quick_prove_options(), &proof));
-    let verify = |json: &str| CertificateFile::from_json(json).expect("it parses").verify().expect("it runs");
+    let verify =
+        |json: &str| CertificateFile::from_json(json).expect("the JSON parses").verify().expect("the simulation runs");
     let valid = verify(&json);
     assert!(valid.is_valid() && valid.runs > 0 && valid.method == VerificationMethod::RepeatedRuns, "{valid:?}");
     assert!(!verify(&json.replace("\"holds\"", "\"refuted\"")).is_valid());
@@ -99,40 +106,44 @@ fn a_certificate_with_a_custom_invariant_needs_that_invariant() {
     let file = CertificateFile::new(
         &scenario,
         &quick_prove_options(),
-        &scenario.prove(&quick_prove_options()).expect("it runs"),
+        &scenario.prove(&quick_prove_options()).expect("the simulation runs"),
     );
     assert!(matches!(file.verify(), Err(SearchError::Mistaken(why)) if why.contains("etcd has quorum")));
-    assert!(file.verify_with(&scenario.own).expect("it runs").is_valid());
+    assert!(file.verify_with(&scenario.own).expect("the simulation runs").is_valid());
 }
 
 #[test]
 fn a_certificate_from_an_older_simulator_version_is_proved_again() {
     let json = std::fs::read_to_string(Path::new("tests/released/stuck-pdb.json")).expect("the fixture exists");
-    let checked = CertificateFile::from_json(&json).expect("it parses").verify().expect("it runs");
+    let checked = CertificateFile::from_json(&json).expect("the JSON parses").verify().expect("the simulation runs");
     assert_eq!((checked.is_valid(), checked.method), (true, VerificationMethod::NewProof));
 }
 
 #[test]
 fn a_baseline_accepts_known_failures_and_reports_new_ones() {
-    let prove = |overrides| load("no-prestop", overrides).prove(&quick_prove_options()).expect("it runs");
+    let prove = |overrides| load("no-prestop", overrides).prove(&quick_prove_options()).expect("the simulation runs");
     let (known, fixed) = (prove(&[]), prove(&["app.web.pre_stop=10s", "app.web.on_sigterm=drain"]));
     let baseline_of = |proof| {
         let mut baseline = BaselineFile::default();
         baseline.accept(proof);
-        BaselineFile::from_json(&to_json(&baseline)).expect("it parses")
+        BaselineFile::from_json(&to_json(&baseline)).expect("the JSON parses")
     };
-    assert_eq!(BaselineFile::default().check(&known).expect("it is comparable").verdict, Verdict::Refuted);
-    assert_eq!(baseline_of(&known).check(&known).expect("it is comparable").verdict, Verdict::Holds);
-    let worse = baseline_of(&fixed).check(&known).expect("it is comparable");
+    assert_eq!(BaselineFile::default().check(&known).expect("the baseline is comparable").verdict, Verdict::Refuted);
+    assert_eq!(baseline_of(&known).check(&known).expect("the baseline is comparable").verdict, Verdict::Holds);
+    let worse = baseline_of(&fixed).check(&known).expect("the baseline is comparable");
     assert_eq!((worse.verdict, worse.regressions[0].as_str()), (Verdict::Refuted, "verdict: was HOLDS, now REFUTED"));
-    let other = load("no-prestop", &[]).prove(&ProveOptions { bound: 0.4, ..quick_prove_options() }).expect("it runs");
+    let other = load("no-prestop", &[])
+        .prove(&ProveOptions { bound: 0.4, ..quick_prove_options() })
+        .expect("the simulation runs");
     let refused = baseline_of(&known).check(&other);
     assert!(matches!(refused, Err(BaselineError::OtherOptions(lines)) if lines == ["bound: was 0.3, now 0.4"]));
 }
 
 #[test]
 fn an_invariant_sees_ready_nodes_and_the_steps_in_progress() {
-    let holds = |invariant| load("book-ch18", &[]).with_law(invariant).run(1).expect("it runs").ensure_holds().is_ok();
+    let holds = |invariant| {
+        load("book-ch18", &[]).with_law(invariant).run(1).expect("the simulation runs").ensure_holds().is_ok()
+    };
     assert!(holds(Invariant::always("ready", |it| (1..=it.nodes()).contains(&it.ready_nodes()))));
     assert!(holds(Invariant::eventually("a node is not ready", |it| it.ready_nodes() < it.nodes())));
     assert!(holds(Invariant::eventually("a step runs", |it| it.steps_under_way() > 0)));
@@ -150,9 +161,11 @@ mod variations {
 
     #[test]
     fn every_generated_variation_of_imported_manifests_is_a_valid_scenario() {
-        let imported = Scenario::from_manifests(&["scenarios/shop"], &ImportOptions::default()).expect("it is valid");
+        let imported =
+            Scenario::from_manifests(&["scenarios/shop"], &ImportOptions::default()).expect("the scenario is valid");
         let (generator, mut runner) = (variations(&imported), TestRunner::deterministic());
-        let mut generate = || generator.new_tree(&mut runner).expect("a value").current().build().expect("it is valid");
+        let mut generate =
+            || generator.new_tree(&mut runner).expect("a value").current().build().expect("the scenario is valid");
         let hashes: std::collections::BTreeSet<String> = (0..30).map(|_| generate().hash).collect();
         assert!(hashes.len() > 15, "{}", hashes.len());
     }
@@ -160,10 +173,14 @@ mod variations {
     #[test]
     fn a_counterexample_shrinks_to_the_imported_manifests_plus_one_change_and_replays() {
         let invariant = || Invariant::always("two pods are ready", |state| state.ready("web") >= Some(2));
-        let unchanged =
-            web_scenario().to_builder().set("app.web.pre_stop=10s").law(invariant()).build().expect("it is valid");
+        let unchanged = web_scenario()
+            .to_builder()
+            .set("app.web.pre_stop=10s")
+            .law(invariant())
+            .build()
+            .expect("the scenario is valid");
         let is_broken = |outcome: rollproof::Outcome| outcome.reasons.iter().any(|it| it.law == "two pods are ready");
-        assert!(!is_broken(unchanged.run(1).expect("it runs")));
+        assert!(!is_broken(unchanged.run(1).expect("the simulation runs")));
 
         let folder = tempfile::tempdir().expect("a temporary directory");
         let search = Search::new("two-pods").folder(folder.path()).fewest_keys();
@@ -172,9 +189,10 @@ mod variations {
             Ok(())
         });
         let found = searched.expect_err("a pod can be deleted during a drain").found().expect("a case fails");
-        let replayed = Scenario::from_file(found.file.as_ref().expect("it is written")).expect("it is valid");
+        let replayed =
+            Scenario::from_file(found.file.as_ref().expect("the file is written")).expect("the scenario is valid");
         assert_eq!(replayed.faults.len(), 1, "{found}");
         assert!(found.case.toml().contains("max_unavailable = 1"), "the PodDisruptionBudget is kept: {found}");
-        assert!(is_broken(replayed.with_law(invariant()).run(found.case.seed).expect("it runs")));
+        assert!(is_broken(replayed.with_law(invariant()).run(found.case.seed).expect("the simulation runs")));
     }
 }

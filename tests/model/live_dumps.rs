@@ -56,8 +56,8 @@ fn anti_affinity_yaml(app: &str, topology_key: &str, extra_fields: &str) -> Stri
 
 fn import_and_run(manifests: &str) -> Outcome {
     let options = Options { strategy: Some("kubeadm".to_owned()), ..Options::default() };
-    let imported =
-        import(&InputFiles::of_text("all.yaml", manifests).expect("valid YAML"), &options).expect("it imports");
+    let imported = import(&InputFiles::of_text("all.yaml", manifests).expect("valid YAML"), &options)
+        .expect("the import succeeds");
     let scenario = scenario::parse("imported.toml", &imported.scenario, &[], None);
     run(&scenario.unwrap_or_else(|refused| panic!("{refused}")), 1)
 }

@@ -44,7 +44,7 @@ const KOPS_WORKER_UPGRADE_OVERRIDES: [&str; 2] =
 
 /// The node names of all pods of a workload that were ever bound.
 fn nodes_of_workload<'f>(finished: &'f FinishedRun, app: &'f str) -> Vec<&'f str> {
-    let trace = finished.trace.as_ref().expect("asked for");
+    let trace = finished.trace.as_ref().expect("a trace was requested");
     let pods = trace.names.pods.entries().filter(|(pod, _)| trace.names.apps[trace.names.app_of[*pod]] == app);
     pods.filter_map(|(pod, _)| Some(trace.names.nodes[trace.hosts[pod]?].as_str())).collect()
 }
@@ -76,7 +76,7 @@ spread = \"hosts\"
     assert!(count("web", "workers") > 0 && count("web", "gpu") > 0, "{:?}", nodes_of_workload(&finished, "web"));
     assert_eq!((count("web", "spare"), count("web", "master")), (0, 0));
     assert_eq!((count("agent", "workers"), count("agent", "gpu"), count("agent", "spare")), (0, 2, 2));
-    assert!(count("all", "spare") > 0, "an app that asks for as much and names no pool is another class");
+    assert!(count("all", "spare") > 0, "an app with equal requests and no pool is scheduled separately");
 }
 
 #[test]
@@ -84,7 +84,7 @@ fn pool_key_accepts_a_name_or_a_list_and_round_trips() {
     let several = three_pool_scenario("[app.web]\npool = [\"gpu\", \"workers\"]\n", &[]);
     let web = several.spec.apps.iter().next().expect("one app");
     let pools: Vec<u32> = web.pool.iter().chain(&web.more_pools).map(|pool| pool.0).collect();
-    assert_eq!(pools, [0, 1], "in the scenario's order");
+    assert_eq!(pools, [0, 1], "pools are in the scenario's order");
     let one = |text| three_pool_scenario(text, &[]).spec;
     assert_eq!(one("[app.web]\npool = [\"gpu\"]\n"), one("[app.web]\npool = \"gpu\"\n"));
     assert_round_trips_through_toml(&several);
@@ -111,7 +111,7 @@ fn run_drain(apps: &str, settings: &str) -> FinishedRun {
 
 /// The times at which a workload's pods were created, and those at which their deletion began.
 fn creations_and_deletions(finished: &FinishedRun, app: &str) -> (Vec<f64>, Vec<f64>) {
-    let trace = finished.trace.as_ref().expect("asked for");
+    let trace = finished.trace.as_ref().expect("a trace was requested");
     let (mut created, mut gone) = (Vec::new(), Vec::new());
     for record in &trace.records {
         let (pod, times) = match record.fact {
@@ -137,13 +137,13 @@ fn kubectl_refuses_a_node_with_bare_pods_before_it_evicts_anything() {
     assert_eq!((refused.upgrade.result, refused.pods.moves), (UpgradeResult::Failed, 0));
     let why = refused.upgrade.blocker.unwrap_or_default();
     assert!(why.contains("Pods that declare no controller (use --force to override): tool-"), "{why}");
-    assert_eq!(why.matches("--force").count(), 1, "one reason for all its pods: {why}");
+    assert_eq!(why.matches("--force").count(), 1, "the reason is given once for all pods: {why}");
     let forced = run_drain(&apps, ", force = true");
     assert_eq!(forced.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", forced.outcome.upgrade.blocker);
     let (created, gone) = creations_and_deletions(&forced, "tool");
-    assert!(created.is_empty() && !gone.is_empty(), "nobody makes them anew");
+    assert!(created.is_empty() && !gone.is_empty(), "bare pods are not recreated");
     let (created, gone) = creations_and_deletions(&forced, "web");
-    assert_eq!(created.len(), gone.len(), "a Deployment does");
+    assert_eq!(created.len(), gone.len(), "a Deployment's pods are recreated");
 }
 
 /// Source: kubectl `pkg/drain/filters.go`: localStorageFilter comes first, and only the first filter that rejects a pod
@@ -152,7 +152,7 @@ fn kubectl_refuses_a_node_with_bare_pods_before_it_evicts_anything() {
 fn kubectl_refuses_data_in_an_empty_dir_unless_it_may_delete_it() {
     let apps = format!("{BARE_PODS_TOML}[app.cache]\nreplicas = 4\nlocal_data = true\n");
     let why = run_drain(&apps, "").outcome.upgrade.blocker.unwrap_or_default();
-    assert!(why.contains("--force") && why.contains("--delete-emptydir-data"), "both at once: {why}");
+    assert!(why.contains("--force") && why.contains("--delete-emptydir-data"), "both flags are named: {why}");
     let both = format!("{BARE_PODS_TOML}local_data = true\n");
     let why = run_drain(&both, "").outcome.upgrade.blocker.unwrap_or_default();
     assert!(why.contains("--delete-emptydir-data") && !why.contains("--force"), "{why}");
@@ -186,7 +186,10 @@ fn bare_pods_stop_a_kubeadm_drain_without_force_but_not_kops() {
     let (by_the_book, found) = upgrade("name = \"kubeadm\"");
     let why = by_the_book.upgrade.blocker.unwrap_or_default();
     assert!(by_the_book.upgrade.result == UpgradeResult::Failed && why.contains("--force"), "{why}");
-    let rule = found.iter().find(|finding| finding.rule == "drain-refuses-pods").expect("said before any run");
+    let rule = found
+        .iter()
+        .find(|finding| finding.rule == "drain-refuses-pods")
+        .expect("the static check reports the finding");
     assert!(rule.message.contains("`tool`") && rule.help.contains("run the pod in a Deployment"), "{rule:?}");
     for strategy in ["name = \"kubeadm\", force = true", "name = \"kops\""] {
         let (outcome, found) = upgrade(strategy);
@@ -270,14 +273,14 @@ fn run_upgrade(apps: &str, strategy: &str) -> FinishedRun {
 
 /// The node of each successive pod with this name, or `None` for a pod that was never bound.
 fn nodes_of_pod<'f>(finished: &'f FinishedRun, pod: &str) -> Vec<Option<&'f str>> {
-    let trace = finished.trace.as_ref().expect("asked for");
+    let trace = finished.trace.as_ref().expect("a trace was requested");
     let pods = trace.names.pods.entries().filter(|(_, name)| *name == pod);
     pods.map(|(pod, _)| trace.hosts[pod].map(|node| trace.names.nodes[node].as_str())).collect()
 }
 
 /// How many of a workload's pods became Ready during the run.
 fn ready_transitions(finished: &FinishedRun, app: &str) -> usize {
-    let trace = finished.trace.as_ref().expect("asked for");
+    let trace = finished.trace.as_ref().expect("a trace was requested");
     let ready = trace.records.iter().filter(|record| match record.fact {
         Fact::PodReady { pod, ready: true } => trace.names.apps[trace.names.app_of[pod]] == app,
         _ => false,
@@ -301,11 +304,11 @@ fn a_pod_whose_volume_is_on_a_nodes_disk_waits_for_that_node() {
 #[test]
 fn pod_stays_pending_after_its_local_volumes_node_is_replaced() {
     let finished = run_upgrade(LOCAL_VOLUME_DB, "name = \"kops\"");
-    assert_eq!(finished.outcome.upgrade.result, UpgradeResult::Completed, "kops looks at no workload");
+    assert_eq!(finished.outcome.upgrade.result, UpgradeResult::Completed, "kops ignores ordinary workloads");
     assert_eq!((nodes_of_pod(&finished, "db-0")[1], ready_transitions(&finished, "db")), (None, 0));
     let checked = run_upgrade(&format!("{LOCAL_VOLUME_DB}critical = true\n"), "name = \"kops\"").outcome.upgrade;
     let why = checked.blocker.unwrap_or_default();
-    assert_eq!(checked.result, UpgradeResult::Failed, "but at critical pods");
+    assert_eq!(checked.result, UpgradeResult::Failed, "kops validates critical pods");
     assert!(why.contains("db-") && why.contains("without the pod's local volume"), "{why}");
 }
 
@@ -357,6 +360,6 @@ fn assert_round_trips_through_toml(scenario: &Scenario) {
     let text = resolved(scenario);
     let again = parse("again.toml", text, &[]);
     assert_eq!(again.spec, scenario.spec);
-    let (schema, json) = (schema(), toml::from_str(text).expect("it is TOML"));
+    let (schema, json) = (schema(), toml::from_str(text).expect("the text is TOML"));
     assert_eq!(crate::schema_checker::mismatch(&schema, &schema, &json), None);
 }

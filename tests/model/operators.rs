@@ -139,7 +139,7 @@ fn a_denied_eviction_fails_a_drain_that_does_not_retry() {
                 webhook,
             );
         let options = Options { strategy: Some("aks-rolling".to_owned()), ..Options::default() };
-        let text = import(&manifest_files(&manifests), &options).expect("it imports").scenario;
+        let text = import(&manifest_files(&manifests), &options).expect("the import succeeds").scenario;
         run(&parse("imported.toml", &text, &[]), 1).upgrade.result
     };
     assert_eq!((upgrade(true), upgrade(false)), (UpgradeResult::Failed, UpgradeResult::Completed));
@@ -246,7 +246,7 @@ fn a_user_defined_application_profile_gives_a_workload_a_quorum() {
 fn a_malformed_application_profile_is_refused_with_its_file_line_and_cause() {
     let refused = manifest_files(&nodes_yaml(1))
         .with_profile("ledger.toml", &CUSTOM_APPLICATION_PROFILE_TOML.replace("majority", "most"));
-    let message = refused.expect_err("it is refused").to_string();
+    let message = refused.expect_err("the profile is rejected").to_string();
     assert!(message.contains("ledger.toml:7") && message.contains("majority"), "{message}");
 }
 

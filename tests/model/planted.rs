@@ -93,7 +93,7 @@ fn find_scenario_with_misconfiguration(flaw: &PlantedFlaw) -> Box<FailingCase> {
         Search::new(flaw.name).cases(PROPERTY_TEST_CASE_COUNT).folder(env!("CARGO_TARGET_TMPDIR")).fewest_keys();
     match search.find(&cases(), |case| fail_if_flaw_is_the_only_cause(flaw, case)) {
         Ok(drawn) => panic!("{}: not found in {drawn} cases", flaw.name),
-        Err(unsound) => unsound.found().unwrap_or_else(|| panic!("{}: no case was drawn", flaw.name)),
+        Err(unsound) => unsound.found().unwrap_or_else(|| panic!("{}: no case was generated", flaw.name)),
     }
 }
 
@@ -115,9 +115,10 @@ fn every_known_misconfiguration_is_found_and_shrunk_to_a_short_scenario() {
 #[test]
 fn a_counterexample_is_a_file_that_replays_by_the_command_that_is_printed() {
     let found = find_scenario_with_misconfiguration(&PlantedFlaw { name: "replayed", ..PLANTED_FLAWS[2] });
-    let file = found.file.clone().expect("it is written");
+    let file = found.file.clone().expect("the file is written");
     let read = scenario::load(&file, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
-    let (here, there) = (found.case.run().expect("it runs"), read.run(found.case.seed).expect("it runs"));
+    let (here, there) =
+        (found.case.run().expect("the scenario runs"), read.run(found.case.seed).expect("the scenario runs"));
     assert_eq!((here.verdict, &here.digest), (Verdict::Refuted, &there.digest));
     let command = format!("rollproof run {} --seed {}", file.display(), found.case.seed);
     assert!(found.to_string().contains(&command), "{found}");
@@ -140,7 +141,7 @@ fn a_property_that_holds_passes_all_its_cases() {
         proptest::prop_assert_eq!(&read.scenario.hash, &case.scenario.hash);
         Ok(())
     });
-    assert_eq!(drawn.expect("what is drawn is valid and reads back"), 200);
+    assert_eq!(drawn.expect("generated cases are valid and round-trip"), 200);
 }
 
 #[test]
@@ -157,7 +158,7 @@ fn shrinking_a_counterexample_keeps_only_the_fault_that_breaks_quorum() {
             false => Ok(()),
         }
     });
-    let found = found.expect_err("some fault does").found().expect("a case was drawn");
+    let found = found.expect_err("a fault breaks quorum").found().expect("a case was generated");
     let toml = found.case.toml();
     assert_eq!(found.case.scenario.faults.len(), 1, "{toml}");
     assert!(toml.lines().count() <= MAX_SHRUNK_SCENARIO_LINES, "{toml}");

@@ -16,40 +16,44 @@ fn try_parse_scenario(strategy: &str, pool_settings: &str) -> Result<Scenario, S
 }
 
 fn upgrade_seconds(scenario: &Scenario) -> u64 {
-    let upgrade = scenario.run(1).expect("it runs").upgrade;
+    let upgrade = scenario.run(1).expect("the scenario runs").upgrade;
     assert_eq!(upgrade.result, UpgradeResult::Completed, "{}: {:?}", scenario.strategy.name(), upgrade.blocker);
     upgrade.seconds as u64
 }
 
 fn parse_error(strategy: &str, pool_settings: &str) -> String {
-    try_parse_scenario(strategy, pool_settings).expect_err("it is refused").to_string()
+    try_parse_scenario(strategy, pool_settings).expect_err("the scenario is rejected").to_string()
 }
 
 #[test]
 fn a_per_pool_setting_applies_to_that_pool_only_and_round_trips_through_toml() {
     for name in ["kops", "eks-managed", "cluster-api"] {
         let (name, fast) = (format!("name = \"{name}\""), "max_unavailable = 3");
-        let one = try_parse_scenario(&name, &format!("strategy.{fast}")).expect("it is valid");
+        let one = try_parse_scenario(&name, &format!("strategy.{fast}")).expect("the scenario is valid");
         let (none, both) = (
             try_parse_scenario(&name, "").expect("valid"),
             try_parse_scenario(&format!("{name}, {fast}"), "").expect("valid"),
         );
         let times = [&both, &one, &none].map(upgrade_seconds);
         assert!(times[0] < times[1] && times[1] < times[2], "{name}: {times:?}");
-        assert_eq!(upgrade_seconds(&parse("again", resolved(&one), &[], None).expect("it reads back")), times[1]);
+        assert_eq!(
+            upgrade_seconds(&parse("again", resolved(&one), &[], None).expect("the resolved form parses")),
+            times[1]
+        );
     }
 }
 
 #[test]
 fn a_pool_inherits_the_settings_that_it_does_not_give() {
     let cluster = "name = \"gke-surge\", max_surge = 3";
-    let time = |own: &str| upgrade_seconds(&try_parse_scenario(cluster, own).expect("it is valid"));
+    let time = |own: &str| upgrade_seconds(&try_parse_scenario(cluster, own).expect("the scenario is valid"));
     assert_eq!(time("strategy.drain_limit = \"30m\""), time(""));
 }
 
 #[test]
 fn karpenter_runs_at_the_same_time_as_the_node_group_updates() {
-    let time = |own: &str| upgrade_seconds(&try_parse_scenario("name = \"eks-managed\"", own).expect("it is valid"));
+    let time =
+        |own: &str| upgrade_seconds(&try_parse_scenario("name = \"eks-managed\"", own).expect("the scenario is valid"));
     assert_eq!(time("strategy = { name = \"karpenter-drift\", budget = 3 }"), time("upgrade = false"));
 }
 
@@ -69,7 +73,7 @@ fn unsupported_per_pool_strategy_settings_are_errors() {
 #[test]
 fn switching_strategy_keeps_compatible_pool_settings_and_warns_about_the_rest() {
     let text = scenario_text("name = \"eks-managed\"", "strategy = { name = \"karpenter-drift\", budget = 2 }");
-    let under = |name: &str| parse("pools", &text, &[], Some(name)).expect("it is valid");
+    let under = |name: &str| parse("pools", &text, &[], Some(name)).expect("the scenario is valid");
     assert!(resolved(&under("gke-surge")).contains("[node_pool.strategy]\nname = \"karpenter-drift\"\nbudget = 2\n"));
     let kops = under("kops");
     assert!(!resolved(&kops).contains("[node_pool.strategy]"));
@@ -92,7 +96,8 @@ fn the_cluster_autoscaler_honors_safe_to_evict() {
              [[node_pool]]\nname = \"a\"\ncount = 2\nmax_size = 2\nnodes = [{{ name = \"x\" }}, {{ name = \"y\" }}]\n\
              [app.web]\nreplicas = 2\npods = [\"x\", \"y\"]\n{app}"
         );
-        let outcome = parse("idle", &text, &[], None).expect("it is valid").run(1).expect("it runs");
+        let outcome =
+            parse("idle", &text, &[], None).expect("the scenario is valid").run(1).expect("the scenario runs");
         outcome.upgrade.remarks.iter().any(|remark| remark.text.contains("removing node"))
     };
     assert!(removes_a_node("") && !removes_a_node("safe_to_evict = false"));

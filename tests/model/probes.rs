@@ -92,14 +92,18 @@ fn etcd_puts_sent_during_an_election_fail_after_seven_seconds() {
     let mut all = Vec::new();
     for seed in 1..=40 {
         for figures in surviving_member_probes(&scenario, seed) {
-            let [first, last] = figures.failed_sent_s.expect("some fail");
-            assert!(first - FAULT_TIME_S < PUT_INTERVAL_S + 0.003, "seed {seed}: the first from {first}");
-            assert!((7.0..7.02).contains(&figures.fail_after_s), "seed {seed}: after {}", figures.fail_after_s);
+            let [first, last] = figures.failed_sent_s.expect("some probes fail");
+            assert!(first - FAULT_TIME_S < PUT_INTERVAL_S + 0.003, "seed {seed}: first failed probe sent at {first}");
+            assert!(
+                (7.0..7.02).contains(&figures.fail_after_s),
+                "seed {seed}: probes fail after {} s",
+                figures.fail_after_s
+            );
             // Every put between the first and the last failed put also fails, so that interval gives their number.
             let intervals_between_failures = (last - first) / (PUT_INTERVAL_S + 0.0015);
             assert!(
                 (intervals_between_failures + 1.0 - figures.failed as f64).abs() < 2.5,
-                "seed {seed}: {} over {intervals_between_failures}",
+                "seed {seed}: {} failures over {intervals_between_failures} intervals",
                 figures.failed
             );
             assert_eq!(figures.sent, figures.ok + figures.failed + figures.in_flight, "seed {seed}");
@@ -116,12 +120,12 @@ fn sigterm_of_the_etcd_leader_fails_at_most_two_puts_per_member() {
     for seed in 1..=40 {
         for figures in surviving_member_probes(&scenario, seed) {
             assert!(figures.failed <= 2, "seed {seed}: {}", figures.failed);
-            let [gap, since] = figures.longest_ok_gap_s.expect("puts come through");
-            assert!(gap < 0.1, "seed {seed}: {gap} from {since}");
+            let [gap, since] = figures.longest_ok_gap_s.expect("some puts succeed");
+            assert!(gap < 0.1, "seed {seed}: a gap of {gap} s starting at {since}");
             if let Some([first, last]) = figures.failed_sent_s {
                 assert!(
                     last - FAULT_TIME_S < 0.1 && first >= FAULT_TIME_S - PUT_INTERVAL_S,
-                    "seed {seed}: it hands over at once"
+                    "seed {seed}: the leader transfers leadership immediately"
                 );
                 assert!((7.0..7.02).contains(&figures.fail_after_s), "seed {seed}: {}", figures.fail_after_s);
             }
@@ -136,7 +140,7 @@ fn api_server_watches_delay_etcd_leadership_transfer_by_seven_seconds() {
         let trace = trace_of(&leader_stop_scenario(3, "term", api, ETCD_VERSION_WITHOUT_PRE_VOTE), 3);
         let leads = |fact: &Fact| matches!(fact, Fact::MemberLeads { .. });
         let mut won = trace.records.iter().filter(|record| leads(&record.fact)).map(|record| record.at.secs_f64());
-        won.next_back().expect("there is a leader") - FAULT_TIME_S
+        won.next_back().expect("a leader is elected") - FAULT_TIME_S
     };
     assert!((7.0..7.1).contains(&hands_over(true)), "{}", hands_over(true));
     assert!((0.0..0.1).contains(&hands_over(false)), "{}", hands_over(false));
@@ -157,7 +161,12 @@ fn pre_vote_and_sigterm_each_shorten_the_longest_etcd_leader_outages() {
     };
     let beyond = |gaps: &[f64]| gaps.iter().filter(|gap| **gap > 2.0).count();
     let (off, on) = (outages(ETCD_VERSION_WITHOUT_PRE_VOTE, "kill"), outages(ETCD_VERSION_WITH_PRE_VOTE, "kill"));
-    assert!(beyond(&off) >= 4 && beyond(&on) <= 2, "over 2 s: {} without, {} with", beyond(&off), beyond(&on));
+    assert!(
+        beyond(&off) >= 4 && beyond(&on) <= 2,
+        "outages over 2 s: {} without pre-vote, {} with",
+        beyond(&off),
+        beyond(&on)
+    );
     let gentle = outages(ETCD_VERSION_WITH_PRE_VOTE, "term");
     assert!(median(gentle) < 0.1 * median(on));
 }
@@ -179,8 +188,8 @@ fn leaderless_secs_per_seed(
     let scenario = parse("gaps", &text, &[]);
     let gap = |seed| {
         let run = finished(&scenario, seed, false);
-        let etcd_toml = run.outcome.etcd.expect("it is seen");
-        assert!(etcd_toml.leader_changes >= 1, "seed {seed}: nobody was elected");
+        let etcd_toml = run.outcome.etcd.expect("the result has etcd metrics");
+        assert!(etcd_toml.leader_changes >= 1, "seed {seed}: no leader was elected");
         etcd_toml.no_leader_s
     };
     seeds.map(gap).collect()
@@ -268,13 +277,13 @@ fn haproxy_fails_every_third_write_until_it_detects_a_stopped_api_server() {
     }
     for pair in failed.windows(2) {
         let apart = pair[1].0 - pair[0].0;
-        assert!((0.154..0.156).contains(&apart), "in turn, so one in three: {apart}");
+        assert!((0.154..0.156).contains(&apart), "with round-robin, every third request fails: {apart}");
     }
     let (first, last) = (failed[0].0, failed[failed.len() - 1].0);
     assert!(first < 0.16 && (1.8..4.0).contains(&last), "{first} to {last}");
     let writes = &outcome.probes["writes"]["load-balancer"];
     assert_eq!(writes.failed as usize, failed.len());
-    assert!((340..=352).contains(&writes.sent), "18 s at one every 51.6 ms: {}", writes.sent);
+    assert!((340..=352).contains(&writes.sent), "one write every 51.6 ms for 18 s, got {}", writes.sent);
     assert!(writes.slow == 0 && writes.slowest_s < 0.5, "{writes:?}");
 }
 
@@ -287,7 +296,12 @@ fn probe_at_its_in_flight_limit_waits_for_a_request_to_end() {
     let blocked_secs = failed_writes(&trace).len() as f64 * 3.0;
     assert!(blocked_secs >= 3.0);
     let expected = sent(&free) as f64 - blocked_secs / 0.0516;
-    assert!((sent(&tied) as f64 - expected).abs() < 5.0, "{} of {}, expected {expected}", sent(&tied), sent(&free));
+    assert!(
+        (sent(&tied) as f64 - expected).abs() < 5.0,
+        "sent {} ({} if never blocked), expected {expected}",
+        sent(&tied),
+        sent(&free)
+    );
 }
 
 #[test]

@@ -54,7 +54,7 @@ readiness = { period = \"2s\" }
 
 /// The lifecycle events of the pods whose name starts with `app`, as (time, pod name, event, pod id).
 fn pod_events<'f>(finished: &'f FinishedRun, app: &'f str) -> Vec<(f64, &'f str, &'static str, PodId)> {
-    let trace = finished.trace.as_ref().expect("asked for");
+    let trace = finished.trace.as_ref().expect("a trace was requested");
     let told = trace.records.iter().filter_map(|record| {
         let (pod, what) = match record.fact {
             Fact::PodCreated { pod } => (pod, "created"),
@@ -97,7 +97,7 @@ fn recreate_strategy_creates_new_pods_only_after_all_old_ones_are_gone() {
     assert_eq!((gone.len(), created.len()), (4, 4), "{story:?}");
     assert!(gone.iter().all(|gone| created.iter().all(|created| gone <= created)), "{story:?}");
     assert_eq!(min_ready_pods(&finished, "web"), 0);
-    assert!(finished.outcome.requests.lost > 0, "nobody is there");
+    assert!(finished.outcome.requests.lost > 0, "requests are lost while no pod is Ready");
 }
 
 /// Source: kubernetes `rolling.go`. No request is lost if the preStop hook outlasts endpoint propagation.
@@ -118,7 +118,7 @@ fn never_ready_version_stalls_a_deployment_within_max_unavailable() {
         let bad = [replicas_override.as_str(), "app.web.restart_at=\"1m\"", "app.web.rollout.image=\"never-ready\""];
         let finished = finished(&scenario_with_apps(WEB_DEPLOYMENT_TOML, &bad), 1, true);
         assert_eq!(min_ready_pods(&finished, "web"), least, "{replicas} replicas");
-        assert_eq!(finished.outcome.requests.lost, 0, "the old pods serve on");
+        assert_eq!(finished.outcome.requests.lost, 0, "the old pods keep serving");
         let laws: Vec<&str> = finished.outcome.reasons.iter().map(|reason| reason.law.as_str()).collect();
         assert_eq!(laws, ["rollout-progress"], "{:?}", finished.outcome.reasons);
         let stalled = finished.outcome.reasons[0].at_s;
@@ -191,7 +191,7 @@ fn stateful_set_pod_on_a_lost_node_is_not_replaced_while_terminating() {
         finished(&scenario_with_apps(&format!("{DB_STATEFUL_SET_TOML}{fault}{WEB_DEPLOYMENT_TOML}"), &[]), 1, true);
     let db = pod_events(&finished, "db");
     let lost = names_of_pods_with_event(&db, "deleting");
-    assert_eq!(lost.len(), 1, "after the toleration: {db:?}");
+    assert_eq!(lost.len(), 1, "one pod is deleted after its toleration expires: {db:?}");
     assert!(!names_of_pods_with_event(&db, "created").contains(&lost[0]), "{db:?}");
     assert!(!event_times(&pod_events(&finished, "web"), "created").is_empty(), "a Deployment's pods are replaced");
     assert!(finished.outcome.reasons.iter().all(|reason| reason.law != "identity"));
@@ -232,7 +232,7 @@ fn a_daemon_sets_pods_die_with_their_nodes_and_new_nodes_get_their_own() {
         finished(&scenario_with_apps(&format!("{AGENT_DAEMON_SET_TOML}{WEB_DEPLOYMENT_TOML}"), &roll), 1, true);
     assert_eq!(finished.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", finished.outcome.upgrade.blocker);
     assert_eq!(names_of_pods_with_event(&pod_events(&finished, "agent"), "created").len(), 3);
-    let trace = finished.trace.as_ref().expect("asked for");
+    let trace = finished.trace.as_ref().expect("a trace was requested");
     let launched = trace.records.iter().find_map(|record| match record.fact {
         Fact::MachineLaunched { node } => Some(node),
         _ => None,
@@ -242,7 +242,10 @@ fn a_daemon_sets_pods_die_with_their_nodes_and_new_nodes_get_their_own() {
     let ready = trace.records.iter().find(|record| {
         matches!(record.fact, Fact::NodeReadyIs { node, ready: rollproof::world::store::NodeReady::True } if node == new)
     });
-    assert!(bound.expect("its agent").at < ready.expect("it joins").at, "it tolerates a node that is not ready");
+    assert!(
+        bound.expect("the agent pod is bound").at < ready.expect("the node joins").at,
+        "the agent tolerates a NotReady node"
+    );
 }
 
 /// Source: kubernetes `update.go` rollingUpdate: maxUnavailable 1, or with maxSurge a new pod beside the old one.
@@ -269,7 +272,11 @@ fn one_dead_node_halts_a_daemon_sets_rollout() {
         true,
     );
     let story = pod_events(&finished, "agent");
-    assert_eq!(names_of_pods_with_event(&story, "deleting").len(), 1, "only the dead node's own: {story:?}");
+    assert_eq!(
+        names_of_pods_with_event(&story, "deleting").len(),
+        1,
+        "only the failed node's pod is deleted: {story:?}"
+    );
     assert_eq!(names_of_pods_with_event(&story, "created").len(), 0);
 }
 
@@ -284,16 +291,16 @@ fn drains_match_the_published_gke_measurements() {
         "strategy={ name = \"kops\", instance_groups = \"workers\" }",
     ];
     let alone = run(&load("public/drain-table", &one), 1);
-    assert!(alone.requests.by_app["web"].longest_outage_s > 5.0, "a gap from its deletion until it is Ready");
+    assert!(alone.requests.by_app["web"].longest_outage_s > 5.0, "an outage lasts until the replacement pod is Ready");
     let mut lost = 0;
     for seed in 1..=5 {
         let two = run(&load("public/drain-table", &[]), seed);
-        assert!(two.requests.by_app["web"].longest_outage_s < 12.0, "only while endpoints propagate");
+        assert!(two.requests.by_app["web"].longest_outage_s < 12.0, "outages last only while endpoints propagate");
         lost += two.requests.by_app["web"].lost;
         let hook = run(&load("public/drain-table", &["app.web.pre_stop=\"20s\"", "app.web.grace=\"40s\""]), seed);
-        assert_eq!(hook.requests.by_app["web"].lost, 0, "the hook outlasts them");
+        assert_eq!(hook.requests.by_app["web"].lost, 0, "the preStop hook outlasts endpoint propagation");
     }
-    assert!(lost > 0, "two replicas without a hook lose some");
+    assert!(lost > 0, "two replicas without a preStop hook lose requests");
 }
 
 /// Source: kubernetes `default_preemption.go`: victims are deleted gracefully, lowest priority first, and the preemptor
@@ -324,9 +331,14 @@ readiness = { period = \"2s\" }
     let story = pod_events(&finished, "");
     let victims = names_of_pods_with_event(&story, "preempted");
     assert_eq!(victims.len(), 1, "{story:?}");
-    assert!(victims[0].starts_with("batch"), "the lowest: {victims:?}");
-    let gone = story.iter().find(|(_, name, what, _)| *what == "gone" && *name == victims[0]).expect("it goes").0;
-    let ready = story.iter().find(|(_, name, what, _)| *what == "ready" && name.starts_with("pay")).expect("it runs").0;
+    assert!(victims[0].starts_with("batch"), "the lowest-priority pod is preempted: {victims:?}");
+    let gone = story
+        .iter()
+        .find(|(_, name, what, _)| *what == "gone" && *name == victims[0])
+        .expect("the victim is removed")
+        .0;
+    let ready =
+        story.iter().find(|(_, name, what, _)| *what == "ready" && name.starts_with("pay")).expect("pay is Ready").0;
     assert!(gone < ready, "{story:?}");
     assert_eq!(min_ready_pods(&finished, "pay"), 1);
 }
@@ -350,7 +362,7 @@ rollout = { max_surge = 1, max_unavailable = 0 }
         "{story:?}"
     );
     let laws: Vec<&str> = finished.outcome.reasons.iter().map(|reason| reason.law.as_str()).collect();
-    assert_eq!(laws, ["rollout-progress"], "the surge pod finds no room");
+    assert_eq!(laws, ["rollout-progress"], "the surge pod cannot be scheduled");
 }
 
 /// A `rollout` stage updates an add-on's pod template and waits for the rollout. Source: kubectl `rollout_status.go`.
@@ -375,9 +387,12 @@ readiness = { period = \"2s\" }
     assert_eq!(
         names_of_pods_with_event(&proxies, "gone").len(),
         7,
-        "three masters, three workers, one of the clients'"
+        "three control-plane nodes, three workers and one client node"
     );
-    assert!(event_times(&proxies, "gone").last() < event_times(&dns, "created").first(), "one after the other");
+    assert!(
+        event_times(&proxies, "gone").last() < event_times(&dns, "created").first(),
+        "kube-proxy updates before DNS"
+    );
     let bad = run(&scenario_with_apps(apps, &[scenario, "app.dns.rollout.image=\"never-ready\""]), 1);
     assert_eq!(bad.upgrade.result, UpgradeResult::Failed, "{:?}", bad.upgrade.blocker);
     assert!(bad.upgrade.blocker.unwrap_or_default().contains("progress deadline"));
@@ -412,7 +427,7 @@ fn stateful_set_pod_waits_for_volume_reattachment_only_on_a_new_node() {
     let stays = finished(&scenario_with_apps(DB_WITH_VOLUMES, &["app.db.restart_at=\"1m\""]), 1, true);
     let mut at = pod_events(&stays, "db-2");
     at.retain(|(_, _, what, _)| *what == "created" || *what == "ready");
-    assert!(at[1].0 - at[0].0 < 15.0, "its node is the only one of its zone: {at:?}");
+    assert!(at[1].0 - at[0].0 < 15.0, "the pod stays on the only node in its zone: {at:?}");
     let roll = [
         "cluster.version.to=\"1.29.5\"",
         "strategy={ name = \"kops\", instance_groups = \"workers\" }",

@@ -102,7 +102,7 @@ impl TracedRun {
     /// after the first fault.
     fn proxy_rules_updated_at(&self, pod: rollproof::world::ids::PodId) -> f64 {
         let left = |fact: &Fact| matches!(fact, Fact::EndpointSet { pod: of, endpoint } if *of == pod && *endpoint != Endpoint::Ready);
-        let left = self.first_event_secs_after_fault(left).expect("it left the slices");
+        let left = self.first_event_secs_after_fault(left).expect("the pod leaves the EndpointSlices");
         let nodes = self.trace.names.nodes.iter().enumerate().filter(|(_, name)| name.starts_with("clients-"));
         let follows = |index: usize| {
             let programmed =
@@ -165,10 +165,10 @@ fn a_killed_etcd_leader_blocks_writes_for_an_election() {
         let again = |fact: &Fact| matches!(fact, Fact::ApiServes { answering: 1.., .. });
         let led = traced
             .first_event_secs_after_fault(|fact| matches!(fact, Fact::MemberLeads { .. }))
-            .expect("another leads");
+            .expect("another member becomes leader");
         let gap = traced.event_times(again).find(|at| *at >= led).expect("the API answers again");
         let etcd = traced.outcome.etcd.expect("etcd is observable");
-        assert_eq!((etcd.quorum_breaks, etcd.min_members), (0, 2), "no majority is lost with one of three");
+        assert_eq!((etcd.quorum_breaks, etcd.min_members), (0, 2), "losing one of three members keeps quorum");
         assert!((etcd.no_leader_s - led).abs() < 1e-6 && traced.outcome.api.unavailable_s >= etcd.no_leader_s);
         gaps.push(gap);
     }
@@ -208,12 +208,13 @@ fn etcd_leader_stops_serving_on_sigterm_and_then_transfers_leadership() {
         assert!(etcd.no_leader_s < 0.1 && traced.outcome.api.longest_gap_s < 0.1, "seed {seed}: {etcd:?}");
         let led = traced
             .first_event_secs_after_fault(|fact| matches!(fact, Fact::MemberLeads { .. }))
-            .expect("another leads");
+            .expect("another member becomes leader");
         let two = traced
             .first_event_secs_after_fault(|fact| matches!(fact, Fact::ApiServes { answering: 2, in_rotation: 3 }));
-        let stopped =
-            traced.first_event_secs_after_fault(|fact| matches!(fact, Fact::MemberStopped { .. })).expect("it stops");
-        assert_eq!(two, Some(0.0), "its own API server is without etcd at once, seed {seed}");
+        let stopped = traced
+            .first_event_secs_after_fault(|fact| matches!(fact, Fact::MemberStopped { .. }))
+            .expect("the member stops");
+        assert_eq!(two, Some(0.0), "the local API server loses etcd immediately, seed {seed}");
         assert_within(&[led, stopped], 7.0, 8.2);
         let three =
             traced.event_times(|fact| matches!(fact, Fact::ApiServes { answering: 3, .. })).find(|at| *at > 0.0);
@@ -235,13 +236,13 @@ fn a_killed_controller_manager_freezes_endpoints_and_replacements_until_another_
         let traced = TracedRun::simulate(&scenario, seed);
         let pod = traced.first_deleted_pod();
         let manager = |fact: &Fact| matches!(fact, Fact::LeaseTaken { component: Component::ControllerManager, .. });
-        let leads = traced.first_event_secs_after_fault(manager).expect("another leads");
+        let leads = traced.first_event_secs_after_fault(manager).expect("another member becomes leader");
         let left = |fact: &Fact| matches!(fact, Fact::EndpointSet { pod: of, endpoint } if *of == pod && *endpoint != Endpoint::Ready);
-        let left = traced.first_event_secs_after_fault(left).expect("it leaves the endpoints");
+        let left = traced.first_event_secs_after_fault(left).expect("the pod's endpoint is removed");
         let created = traced
             .first_event_secs_after_fault(|fact| matches!(fact, Fact::PodCreated { .. }))
-            .expect("it is replaced");
-        assert!(left > leads && created > leads, "seed {seed}: caches are filled first");
+            .expect("the pod is replaced");
+        assert!(left > leads && created > leads, "seed {seed}: the new leader syncs its caches first");
         assert_within(&[left - leads, created - leads], 0.0, 10.0);
         frozen.push(leads);
         // The deleted pod's process exits immediately. Connections to it are refused while its sandbox exists, and
@@ -276,7 +277,7 @@ fn stale_routing_secs_per_seed(minor_version: u32, with_pod_churn: bool) -> Vec<
         let pod = traced.first_deleted_pod();
         let exits = traced
             .first_event_secs_after_fault(|fact| matches!(fact, Fact::PodExited { pod: of } if *of == pod))
-            .expect("it exits");
+            .expect("the pod exits");
         traced.proxy_rules_updated_at(pod) - exits
     };
     (1..=30).map(window).collect()
@@ -311,16 +312,16 @@ fn powered_off_node_black_holes_its_share_until_it_is_marked_unknown() {
                 Fact::PodSilent { pod } if record.at.secs_f64() >= FAULT_TIME_S => Some(pod),
                 _ => None,
             };
-            let pod = traced.trace.records.iter().find_map(silent).expect("its pod falls silent");
+            let pod = traced.trace.records.iter().find_map(silent).expect("the node's pod stops responding");
             let window = traced.proxy_rules_updated_at(pod);
             let share =
                 traced.requests_lost_until(window + 0.01, LossCause::BlackHole) as f64 / (window * REQUESTS_PER_SEC);
             assert!((0.9..1.3).contains(&(share * WEB_POD_COUNT)), "1.{minor}, seed {seed}: a share of {share}");
-            assert_eq!(traced.outcome.requests.by_cause.len(), 1, "all of them time out");
+            assert_eq!(traced.outcome.requests.by_cause.len(), 1, "every lost request is a timeout");
             // Requests can still be lost for two more minutes, when a reused source port matches the conntrack entry of
             // an unanswered SYN (nf_conntrack_tcp_timeout_syn_sent).
             let last = traced.event_times(|fact| matches!(fact, Fact::RequestsLost { .. })).last().expect("lost");
-            assert!(last < window + 120.5, "1.{minor}, seed {seed}: the last is lost at {last}");
+            assert!(last < window + 120.5, "1.{minor}, seed {seed}: the last request is lost at {last}");
             windows.push(window);
         }
         assert_within(&windows, least, most);
@@ -391,7 +392,7 @@ fn dead_api_server_leaves_kube_proxy_stale_for_15_minutes_before_1_20() {
     let silent = fault_table("node-power-off", "master-1", "60s", "lasting = \"never\"");
     let old = last_proxy_update_times(14, &silent);
     let (stale, lucky): (Vec<f64>, Vec<f64>) = old.iter().partition(|at| **at > 90.0);
-    assert!(stale.len() >= 7, "of nine proxies one at least is connected to one of three masters: {old:?}");
+    assert!(stale.len() >= 7, "most of the runs have a kube-proxy connected to the failed API server: {old:?}");
     assert_within(&stale, 924.6, 930.0);
     assert!(lucky.iter().all(|at| *at < 62.0), "{old:?}");
     // From 1.20, kube-proxy's HTTP/2 pings detect the dead API server after 45 s, so it has reconnected when the pod is
@@ -443,14 +444,14 @@ fn dead_api_server_makes_nodes_unknown_if_pings_outlast_the_grace_period() {
     assert!((40..100).contains(&unknown_with_pings), "{unknown_with_pings} nodes Unknown with pings alone");
     assert!(
         old * 2 < unknown_with_pings,
-        "{old} nodes Unknown whose heartbeats close connections, {unknown_with_pings} with pings"
+        "Unknown nodes: {old} if failed heartbeats close connections, {unknown_with_pings} with pings"
     );
     assert!(
         grace * 4 < unknown_with_pings * 3,
         "{grace} nodes Unknown with a grace of 50 s, {unknown_with_pings} with 40 s"
     );
     for until in [old_until, pings_until, grace_until] {
-        assert!(until < 120.0, "a node came back {until} s after the master had gone");
+        assert!(until < 120.0, "a node recovered {until} s after the control-plane node failed");
     }
 }
 

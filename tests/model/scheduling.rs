@@ -198,7 +198,7 @@ fn all_unknown_names_and_syntax_errors_in_scheduling_settings_are_reported() {
     let wrong = "pods = ['z']\ntolerations = 'db:Never'\nnode_selector = 'a b'\n\
                  pod_affinity = [{ apps = ['wep'], topology = 'rack' }]";
     let refused = scenario::parse("test.toml", &format!("{BASE_SCENARIO_TOML}{}", web_toml(1, wrong)), &[], None);
-    let text = refused.expect_err("four mistakes").to_string();
+    let text = refused.expect_err("the scenario has four errors").to_string();
     for part in ["unknown node `z`", "`Never` is not a taint effect", "`a b`", "did you mean `web`?"] {
         assert!(text.contains(part), "{part}: {text}");
     }

@@ -101,10 +101,10 @@ fn external_clients_lose_requests_to_terminated_nodes_behind_an_nlb() {
     let found = run_shipped_on_all_seeds("book-ch18-external", &["app.web.load_balancer=\"nlb\""]);
     assert_completed(&found);
     let exposed = found.iter().filter(|outcome| outcome.requests.exposed_s > 1.0).count();
-    assert!(exposed * 10 >= found.len() * 8, "{exposed} rolls are exposed; few are lucky with every node sync");
+    assert!(exposed * 10 >= found.len() * 8, "only {exposed} upgrades put requests at risk; expected at least 80%");
     let lost: u64 = found.iter().map(|outcome| outcome.requests.by_client["web/new"].lost).sum();
     assert!(lost > 100 * found.len() as u64, "{lost} new connections lost");
-    assert_eq!(loss_causes(&found), BTreeSet::from(["black-hole"]), "a machine that is gone is silent");
+    assert_eq!(loss_causes(&found), BTreeSet::from(["black-hole"]), "a terminated instance never responds");
 }
 
 #[test]
@@ -134,10 +134,14 @@ fn book_manifest_deployment_resets_connections_at_sigkill() {
     assert_completed(&outcomes);
     for outcome in &outcomes {
         assert!(violated_invariants(outcome).contains("no-exposure"), "seed {}", outcome.seed);
-        assert!(outcome.pods.min_ready["sleep"] <= 2, "nothing keeps two from leaving at once, seed {}", outcome.seed);
+        assert!(
+            outcome.pods.min_ready["sleep"] <= 2,
+            "nothing prevents two simultaneous evictions, seed {}",
+            outcome.seed
+        );
         let drains = outcome.upgrade.steps.iter().filter(|step| step.phase == "draining");
         let longest = drains.filter_map(|step| Some(step.end_s? - step.start_s)).fold(0.0, f64::max);
-        assert!(longest >= 30.0, "the whole grace, seed {}: {longest}", outcome.seed);
+        assert!(longest >= 30.0, "a drain takes the full grace period, seed {}: {longest}", outcome.seed);
     }
     // Besides resets, `no-endpoint` losses are allowed: if all four pods are on one node, its drain leaves the Service
     // without endpoints until replacements are Ready.
@@ -310,7 +314,7 @@ fn surge_without_quota_stalls_gke_fails_eks_and_drains_no_node() {
                 (ended, 0, 0),
                 "seed {seed}"
             );
-            let blocker = outcome.upgrade.blocker.expect("it says why");
+            let blocker = outcome.upgrade.blocker.expect("the blocker is reported");
             assert!(blocker.contains("instance quota is exhausted"), "{blocker}");
         }
         assert_completed(&run_shipped_on_all_seeds("quota-surge", &[&name, "cluster.cloud.quota=\"unlimited\""]));
@@ -321,9 +325,9 @@ fn surge_without_quota_stalls_gke_fails_eks_and_drains_no_node() {
 fn control_plane_zone_without_capacity_leaves_no_etcd_tolerance() {
     for outcome in run_shipped_on_all_seeds("master-capacity", &[]) {
         assert_eq!((outcome.upgrade.result, outcome.requests.lost), (UpgradeResult::Failed, 0));
-        let etcd = outcome.etcd.expect("kops shows its etcd");
+        let etcd = outcome.etcd.expect("the result has etcd metrics");
         assert_eq!((etcd.quorum_breaks, etcd.min_margin, etcd.min_members), (0, 0, 2));
-        let blocker = outcome.upgrade.blocker.expect("it says why");
+        let blocker = outcome.upgrade.blocker.expect("the blocker is reported");
         assert!(
             blocker
                 .contains("cannot launch a node for the control plane in zone 2: the zone has insufficient capacity"),
@@ -345,7 +349,7 @@ fn cluster_autoscaler_removes_new_nodes_without_request_loss() {
     for (alone, fought) in alone.iter().zip(&fought) {
         assert!(!removes(alone), "seed {}", alone.seed);
         assert_eq!((fought.requests.lost, fought.pdb_violations), (0, 0), "seed {}", fought.seed);
-        assert_eq!(alone.pods.moves, 12, "seed {}: each of six moves twice", alone.seed);
+        assert_eq!(alone.pods.moves, 12, "seed {}: each of six pods moves twice", alone.seed);
         let moves = if removes(fought) { 13..=18 } else { 12..=12 };
         assert!(moves.contains(&fought.pods.moves), "seed {}: {}", fought.seed, fought.pods.moves);
     }
@@ -362,7 +366,7 @@ fn draining_the_metrics_server_delays_hpa_scale_up() {
     assert_completed(&frozen);
     assert_completed(&free);
     let lost = |found: &[Outcome]| found.iter().filter(|outcome| outcome.requests.lost > 0).count();
-    assert!(lost(&frozen) >= 5, "most rolls drain the metrics while load rises: {}", lost(&frozen));
+    assert!(lost(&frozen) >= 5, "most upgrades evict the metrics pod while load rises: {}", lost(&frozen));
     assert_eq!(lost(&free), 0);
     assert_eq!(loss_causes(&frozen), BTreeSet::from(["overload"]));
 }
@@ -401,7 +405,7 @@ fn etcd_restore_recovers_the_cluster_but_loses_later_writes() {
     for outcome in found {
         let [restore] = &outcome.restores[..] else { panic!("seed {}: {:?}", outcome.seed, outcome.restores) };
         assert!(restore.lost_writes > 0 && restore.snapshot_age_s > 600.0, "seed {}: {restore:?}", outcome.seed);
-        assert!(restore.nodes_gone >= 1, "seed {}: the first new master is younger than the snapshot", outcome.seed);
+        assert!(restore.nodes_gone >= 1, "seed {}: a control-plane node is newer than the snapshot", outcome.seed);
         assert!(outcome.api.longest_gap_s >= 720.0, "seed {}: {:?}", outcome.seed, outcome.api);
         assert!(violated_invariants(&outcome).contains("etcd-quorum"), "seed {}", outcome.seed);
     }

@@ -104,7 +104,10 @@ fn gardener_force_deletes_a_pdb_blocked_pod_after_two_hours() {
     assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{:?}", outcome.upgrade.blocker);
     let longest = steps_in_phase(&outcome, "draining").filter_map(|step| step.end_s.map(|end| end - step.start_s));
     let longest = longest.fold(0.0, f64::max);
-    assert!((7180.0..7210.0).contains(&longest), "its hook alone takes 50 s: {longest}");
+    assert!(
+        (7180.0..7210.0).contains(&longest),
+        "unexpected longest drain (the preStop hook alone takes 50 s): {longest}"
+    );
 }
 
 /// Source: gardener/gardener `docs/usage/shoot-operations/shoot_updates.md`: a patch version restarts the kubelet only;
@@ -136,7 +139,7 @@ fn a_started_system_upgrade_controller_plan_continues_after_its_window_closes() 
 fn k3s_agents_are_not_upgraded_after_their_jobs_wait_15_minutes_for_the_servers() {
     let slow = run_strategy("system-upgrade-controller", 3, "", &["strategy.install=\"6m\""]);
     assert_eq!(slow.upgrade.result, UpgradeResult::Stalled, "{:?}", slow.upgrade.blocker);
-    assert_eq!(steps_in_phase(&slow, "draining").count(), 0, "they are not even cordoned");
+    assert_eq!(steps_in_phase(&slow, "draining").count(), 0, "no node starts draining");
     let quick = run_strategy("system-upgrade-controller", 3, "", &["strategy.install=\"1m\""]);
     assert_eq!(quick.upgrade.result, UpgradeResult::Completed);
 }
@@ -161,7 +164,7 @@ fn aks_without_surge_quota_fails_or_from_1_35_surges_one_node() {
     let versions = ["cluster.version={ from = \"1.35.1\", to = \"1.36.0\" }"];
     let new = run_strategy("aks-rolling", 4, "", &[&small_quota[..], &versions].concat());
     assert_eq!(new.upgrade.result, UpgradeResult::Completed, "{:?}", new.upgrade.blocker);
-    assert_eq!(max_concurrent(&new, "draining"), 1, "behind a single buffer node");
+    assert_eq!(max_concurrent(&new, "draining"), 1, "one buffer node allows one drain at a time");
 }
 
 /// Source: AKS troubleshooting, "UnsatisfiablePDB": a PDB with maxUnavailable 0 is detected before the upgrade starts.
@@ -171,7 +174,7 @@ fn aks_rejects_a_max_unavailable_0_pdb_unless_forced() {
     for strategy in ["aks-rolling", "aks-blue-green"] {
         let outcome = run_strategy(strategy, 3, "", &[zero]);
         assert_eq!(outcome.upgrade.result, UpgradeResult::Failed, "{strategy}");
-        assert!(outcome.upgrade.seconds < 1.0, "{strategy}: not even the control plane is touched");
+        assert!(outcome.upgrade.seconds < 1.0, "{strategy}: fails before the control-plane upgrade");
     }
     let forced = run_strategy("aks-rolling", 3, "", &[zero, "strategy.force_upgrade=true"]);
     assert_eq!(forced.upgrade.result, UpgradeResult::Completed, "{:?}", forced.upgrade.blocker);
@@ -258,7 +261,11 @@ fn kubespray_drains_a_fifth_of_all_workers_together_whatever_their_pools() {
     let parts: Vec<&str> = parts.iter().map(String::as_str).collect();
     let outcome = run(&scenario_from_parts(&parts, &[]), 1);
     assert_eq!((outcome.upgrade.result, max_concurrent(&outcome, "transition")), (UpgradeResult::Completed, 2));
-    assert_eq!(phase_start(&outcome, "a-1", "transition"), phase_start(&outcome, "a-2", "transition"), "in step");
+    assert_eq!(
+        phase_start(&outcome, "a-1", "transition"),
+        phase_start(&outcome, "a-2", "transition"),
+        "a-1 and a-2 start together"
+    );
 }
 
 /// Source: argo-rollouts `utils/replicaset/canary.go`, `approximateWeightedCanaryStableReplicaCounts`.
@@ -278,7 +285,7 @@ horizon = "11m"
     let flaw = ["app.web.replicas=2", "app.web.flaw={ errors = \"100%\" }", "app.web.traffic.users.rps=100", same];
     let outcome = run_strategy("none", 3, rollout, &flaw);
     let lost = outcome.requests.lost as f64 / outcome.requests.sent as f64;
-    assert!((0.55..0.67).contains(&lost), "two thirds of ten of eleven minutes: {lost}");
+    assert!((0.55..0.67).contains(&lost), "two thirds of requests fail for 10 of 11 minutes: {lost}");
 }
 
 /// Source: kubernetes/autoscaler `simulator/drainability/rules/pdb/rule.go`, `Drainable`.
@@ -349,7 +356,7 @@ fn eks_auto_autopilot_rancher_and_k0s_differ_on_a_blocked_drain() {
         let outcome = run_strategy(strategy, 3, UNEVICTABLE_POD, overrides);
         assert_eq!(outcome.upgrade.result, result, "{strategy} {overrides:?}: {:?}", outcome.upgrade.blocker);
         assert_eq!(outcome.pdb_violations > 0, violates, "{strategy} {overrides:?}");
-        assert_eq!(outcome.requests.lost, 0, "{strategy} {overrides:?}: `web` has its budget");
+        assert_eq!(outcome.requests.lost, 0, "{strategy} {overrides:?}: `web` is protected by its PDB");
     }
 }
 
@@ -389,8 +396,8 @@ fn talos_vip_refuses_connections_while_its_api_server_is_replaced() {
     };
     let vip = address("talos-vip");
     assert_eq!(vip.upgrade.result, UpgradeResult::Completed, "{:?}", vip.upgrade.blocker);
-    assert!(failed(&vip) >= 3, "it refuses for seconds: {}", failed(&vip));
-    assert!(failed(&address("haproxy")) < failed(&vip), "a balancer that asks every master spares its clients");
+    assert!(failed(&vip) >= 3, "the virtual IP refuses connections for seconds: {}", failed(&vip));
+    assert!(failed(&address("haproxy")) < failed(&vip), "HAProxy fails fewer requests than the virtual IP");
 }
 
 /// Source: aws/containers-roadmap issue 1453: an Auto Scaling group launches an instance in the zone with too few, and

@@ -45,7 +45,7 @@ fn in_place_kubelet_upgrade_restarts_containers_if_their_hash_changes() {
         let (outcome, trace) = run_traced(&upgrade_scenario(from, to, &format!("{GRACEFUL_WORKLOAD}{in_place}")), 1);
         let found = trace.records.iter().filter(|record| matches!(record.fact, Fact::PodRestarted { .. })).count();
         assert_eq!(found, restarts, "{from} to {to}");
-        assert_eq!(outcome.requests.lost > 0, restarts > 0, "{from} to {to}: no budget applies");
+        assert_eq!(outcome.requests.lost > 0, restarts > 0, "{from} to {to}: PDBs do not prevent restarts");
     }
 }
 
@@ -64,7 +64,7 @@ fn up_to_1_19_an_exhausted_pdb_blocks_evicting_a_crash_looping_pod() {
             Fact::PodRestarted { pod, .. } => Some(pod),
             _ => None,
         });
-        let broken = broken.expect("it crashes");
+        let broken = broken.expect("a pod restarts");
         first_event_time(&trace, 600.0, |fact| matches!(fact, Fact::Evicted { pod } if *pod == broken)).is_some()
     };
     assert_eq!(["1.14.10", "1.19.16", "1.20.2", "1.36.2"].map(goes), [false, false, true, true]);
@@ -82,7 +82,7 @@ fn pod_whose_api_object_vanishes_runs_its_prestop_hook_from_1_22() {
     );
     let lost = |from, to| run(&upgrade_scenario(from, to, &rest), 1).requests.lost;
     let (old, new) = (lost("1.21.0", "1.21.1"), lost("1.30.0", "1.30.1"));
-    assert!(old > 2 * new, "{old} lost with two seconds and no hook, {new} with both");
+    assert!(old > 2 * new, "{old} lost with a 2 s grace period and no preStop hook, {new} with both in full");
 }
 
 /// Source: `podtopologyspread/common.go`; kubernetes issue 116118.
@@ -92,7 +92,7 @@ fn control_plane_nodes_count_in_topology_spread_unless_taints_are_honoured() {
         let rest = format!("[app.web]\nreplicas = 7\nspread = \"hosts\"\n{spread}[strategy]\nname = \"{strategy}\"\n");
         sim::run(&upgrade_scenario("1.26.0", "1.26.0", &rest), 1, RunOptions::default()).map(|ran| ran.outcome.verdict)
     };
-    let Err(RunError::NeverHealthy(why)) = placed("", "kops") else { panic!("four pods find no node") };
+    let Err(RunError::NeverHealthy(why)) = placed("", "kops") else { panic!("four pods should be unschedulable") };
     assert_eq!((why.placed, why.replicas), (3, 7));
     assert!(placed("node_taints_policy = \"Honor\"\n", "kops").is_ok());
     assert!(placed("", "eks-managed").is_ok(), "a managed control plane has no nodes");
@@ -114,7 +114,7 @@ fn terminating_a_node_right_after_its_drain_holds_volumes_for_six_minutes() {
         back.fold(0.0, f64::max)
     };
     assert!(longest("\"terminate\"") > 360.0, "{}", longest("\"terminate\""));
-    assert!(longest("{ wait = \"30s\" }, \"terminate\"") < 180.0, "the node says that nothing is mounted");
+    assert!(longest("{ wait = \"30s\" }, \"terminate\"") < 180.0, "the node reports no mounted volumes");
 }
 
 /// Sources: `endpointslice_controller.go`, defaultSyncBackOff; kubernetes PR 99345.
@@ -133,9 +133,9 @@ fn concurrent_deletion_delays_an_endpoint_slice_update_from_1_19() {
         let trace = trace_of(&upgrade_scenario(version, version, &format!("{slow_etcd}{rest}")), 1);
         let (of, from) = (PodId(1), 60.0);
         let deleted = first_event_time(&trace, from, |fact| matches!(fact, Fact::PodDeleting { pod } if *pod == of))
-            .expect("it goes");
+            .expect("the pod is deleted");
         let out = first_event_time(&trace, from, |fact| matches!(fact, Fact::EndpointSet { pod, .. } if *pod == of))
-            .expect("it leaves");
+            .expect("the pod's endpoint is updated");
         out - deleted
     };
     assert!(lag("1.18.20") < 0.5, "{}", lag("1.18.20"));
@@ -171,7 +171,11 @@ fn new_api_server_dies_while_the_old_one_holds_the_port_from_1_24() {
         trace.records.iter().filter(|record| matches!(record.fact, Fact::ServerReady { .. })).count()
     };
     assert_eq!([returned("1.23.17", ""), returned("1.24.1", "")], [3, 0]);
-    assert_eq!(returned("1.24.1", "master_exit = \"30s\"\n"), 3, "who waits for the old one finds the port free");
+    assert_eq!(
+        returned("1.24.1", "master_exit = \"30s\"\n"),
+        3,
+        "waiting for the old API server to exit frees the port"
+    );
 }
 
 /// Source: KEP-2268 (non-graceful node shutdown).
@@ -186,7 +190,7 @@ fn stateful_set_pod_moves_off_an_out_of_service_node_from_1_26() {
     };
     let taint = "[[actor]]\nname = \"out-of-service\"\n";
     assert_eq!([back("1.30.4", ""), back("1.25.4", taint)], [None, None]);
-    let after = back("1.30.4", taint).expect("it starts elsewhere");
+    let after = back("1.30.4", taint).expect("the pod starts on another node");
     assert!((360.0..480.0).contains(&after), "{after}");
 }
 
@@ -227,7 +231,7 @@ fn kube_proxy_updates_lag_after_etcd_is_leaderless_for_three_timeouts() {
         (1..=12).filter_map(lag).fold(0.0, f64::max)
     };
     let (sound, after_a_loss) = (latest(""), latest(&(stop(1) + &stop(2))));
-    assert!(after_a_loss > sound + 0.3, "{after_a_loss} s, {sound} s without the loss");
+    assert!(after_a_loss > sound + 0.3, "{after_a_loss} s after quorum loss, {sound} s without it");
 }
 
 /// Sources: apiserver post-start hooks; kubelet MaxContainerBackOff.
@@ -240,7 +244,7 @@ fn crash_looping_api_servers_recover_minutes_after_etcd() {
     };
     let rest = format!("[app.web]\n{}{}[strategy]\nname = \"none\"\n[limits]\nhorizon = \"25m\"\n", stop(1), stop(2));
     let gap = run(&upgrade_scenario("1.30.1", "1.30.1", &rest), 1).api.longest_gap_s;
-    assert!((620.0..920.0).contains(&gap), "{gap} s, ten minutes of them without etcd");
+    assert!((620.0..920.0).contains(&gap), "API outage of {gap} s, including ten minutes without etcd");
 }
 
 /// Kubespray gives each API server the addresses of all etcd members. Source: Kubespray `etcd_access_addresses`.
@@ -275,7 +279,8 @@ fn graceful_node_shutdown_reduces_loss_for_daemon_set_pods() {
         let mut plan = upgrade_scenario("1.30.4", "1.31.1", &text);
         if !machine.is_empty() {
             let sets = [format!("node_pool.workers.machine.shutdown_grace=\"{machine}\"")];
-            plan = scenario::parse("versions.toml", &scenario::document(&plan), &sets, None).expect("it reads");
+            plan =
+                scenario::parse("versions.toml", &scenario::document(&plan), &sets, None).expect("the scenario parses");
         }
         run(&plan, 1).requests.lost
     };
@@ -318,7 +323,7 @@ fn etcd_and_cgroup_prerequisites_are_reported_without_a_run() {
     let found = checks::all(&scenario);
     assert!(found.iter().any(|finding| finding.message.contains("cgroup v1")), "{found:?}");
     let managed = upgrade_scenario("1.33.1", "1.34.1", "[app.web]\n[strategy]\nname = \"eks-managed\"\n");
-    assert!(managed.warnings.is_empty(), "etcd and hosts are the cloud's");
+    assert!(managed.warnings.is_empty(), "the cloud provider manages etcd and the hosts");
 }
 
 #[test]

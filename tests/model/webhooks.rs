@@ -15,7 +15,7 @@ fn webhook_that_gates_its_own_pods_deadlocks_the_upgrade_and_is_named() {
     for seed in 1..=5 {
         let outcome = run(&load("webhook-deadlock", &[]), seed);
         assert_eq!(outcome.upgrade.result, UpgradeResult::Stalled, "seed {seed}");
-        let blocker = outcome.upgrade.blocker.expect("a stall has one");
+        let blocker = outcome.upgrade.blocker.expect("the blocker is reported");
         assert!(
             blocker.contains(
                 "webhook policy (failurePolicy: Fail) rejects CREATE pods: its backend policy has no ready pods"
@@ -150,7 +150,11 @@ fn webhooks_that_match_no_request_do_not_change_the_result() {
 /// A scenario with a webhook on Lease updates, whose only backend pod is evicted and cannot be rescheduled.
 fn lease_webhook_scenario(policy: &str) -> Scenario {
     let text = eviction_webhook_toml(policy, "10s").replace("\"CREATE pods/eviction\"", "\"UPDATE leases\"");
-    let text = text.split("[[fault]]").next().expect("all before it").replace("start = \"2m\"", "nodes = \"edge-1\"");
+    let text = text
+        .split("[[fault]]")
+        .next()
+        .expect("split yields a first part")
+        .replace("start = \"2m\"", "nodes = \"edge-1\"");
     parse("leases", &text, &[])
 }
 
@@ -167,7 +171,10 @@ fn rejected_lease_renewals_make_nodes_unknown_after_the_grace_period() {
         assert_eq!(unheard.is_some(), lost, "{policy}: {unheard:?}");
         if let Some(unheard) = unheard {
             let refused = at(|fact| matches!(fact, Fact::WebhookFailed { .. })).expect("renewals are refused");
-            assert!((30.0..=50.0).contains(&(unheard - refused)), "refused at {refused}, lost at {unheard}");
+            assert!(
+                (30.0..=50.0).contains(&(unheard - refused)),
+                "renewal refused at {refused}, node lost at {unheard}"
+            );
         }
     }
 }
@@ -175,7 +182,7 @@ fn rejected_lease_renewals_make_nodes_unknown_after_the_grace_period() {
 #[test]
 fn nodes_stay_ready_while_the_lease_webhook_responds() {
     let text = eviction_webhook_toml("Fail", "10s").replace("\"CREATE pods/eviction\"", "\"UPDATE leases\"");
-    let text = text.split("[[fault]]").next().expect("all before it").to_owned();
+    let text = text.split("[[fault]]").next().expect("split yields a first part").to_owned();
     let scenario = parse("leases", &text, &[]);
     let (outcome, trace) = run_traced(&scenario, 1);
     assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{:?}", outcome.upgrade.blocker);

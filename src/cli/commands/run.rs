@@ -126,8 +126,9 @@ mod tests {
 
     #[test]
     fn a_scenario_name_cannot_move_the_result_directory_out_of_the_output_directory() {
-        let out = tempfile::tempdir().expect("there is room");
-        let folder = OutputDir::create_for_run(out.path(), "../plan", "abcdef0123456789", 7).expect("it can be made");
+        let out = tempfile::tempdir().expect("a temporary directory is created");
+        let folder =
+            OutputDir::create_for_run(out.path(), "../plan", "abcdef0123456789", 7).expect("the folder is created");
         assert!(folder.path().starts_with(out.path().join("plan")), "{:?}", folder.path());
     }
 

@@ -60,7 +60,7 @@ mod tests {
         assert_eq!(estimated_seconds_left((0..=100).map(|second| (second, second * 10)), 2000), Some(100));
         let known_before = |second| if second == 0 { 0 } else { 100_000 + second };
         let after = estimated_seconds_left((0..=100).map(|second| (second, known_before(second))), 100_300);
-        assert_eq!(after, Some(200), "what an earlier proof had done in no time is no pace");
+        assert_eq!(after, Some(200), "progress from an earlier proof must not count toward the rate");
     }
 
     #[test]
@@ -68,6 +68,6 @@ mod tests {
         assert_eq!(estimated_seconds_left([(0, 0), (1, 1000)], 2000), None);
         assert_eq!(estimated_seconds_left([(0, 0), (100, 3)], 2000), None);
         assert_eq!(estimated_seconds_left([(0, 0), (100, 3000)], 0), None);
-        assert_eq!(estimated_seconds_left([(0, 0), (100, 2000)], 2000), None, "all is done");
+        assert_eq!(estimated_seconds_left([(0, 0), (100, 2000)], 2000), None, "finished work has no time estimate");
     }
 }

@@ -111,8 +111,9 @@ mod tests {
         let prove_options =
             ProveOptions { faults: 2, seeds: 90, bound: 0.1, confidence: 0.9, ..ProveOptions::default() };
         let test = RateTest { bound: prove_options.bound, risk: 1.0 - prove_options.confidence };
-        let needed =
-            (0..90).find(|&runs| test.decide(TrialCounts { failed: 0, runs }).is_some()).expect("fewer seeds suffice");
+        let needed = (0..90)
+            .find(|&runs| test.decide(TrialCounts { failed: 0, runs }).is_some())
+            .expect("under 90 runs suffice");
         let totals = ProofProgressBarTotals::for_proof(&prove_options);
         for done in 0..=90 {
             for name in ["random runs with 1 fault", "random runs with 2 faults", "random runs without faults"] {

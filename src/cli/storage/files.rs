@@ -237,8 +237,8 @@ mod tests {
 
     fn file_names(folder: &Path) -> Vec<String> {
         let mut names: Vec<String> = fs::read_dir(folder)
-            .expect("it is there")
-            .map(|entry| entry.expect("it can be read").file_name().to_string_lossy().into_owned())
+            .expect("the path is readable")
+            .map(|entry| entry.expect("the entry is readable").file_name().to_string_lossy().into_owned())
             .collect();
         names.sort();
         names
@@ -246,19 +246,20 @@ mod tests {
 
     #[test]
     fn failed_write_leaves_the_existing_file_unchanged() {
-        let out = tempfile::tempdir().expect("there is room");
-        let run = OutputDir::create_for_run(out.path(), "book ch18", "3f9a52c07be14d88", 7).expect("it can be made");
+        let out = tempfile::tempdir().expect("the directory is created");
+        let run =
+            OutputDir::create_for_run(out.path(), "book ch18", "3f9a52c07be14d88", 7).expect("the folder is created");
         assert!(run.path().ends_with("book-ch18/3f9a52c07be1-seed7"), "{:?}", run.path());
-        run.write("result.json", b"first").expect("it can be written");
+        run.write("result.json", b"first").expect("the file is written");
         let failed = run.replace_file_with("result.json", |file| {
             file.write_all(b"sec")?;
             Err(io::ErrorKind::StorageFull.into())
         });
         assert!(matches!(failed, Err(Failure::Output { ref path, .. }) if path.ends_with("result.json")), "{failed:?}");
-        assert_eq!(fs::read(run.path().join("result.json")).expect("it is there"), b"first");
+        assert_eq!(fs::read(run.path().join("result.json")).expect("the path is readable"), b"first");
         assert_eq!(file_names(run.path()), ["result.json"], "no temporary file is left");
-        run.write("result.json", b"second").expect("it can be written");
-        assert_eq!(fs::read(run.path().join("result.json")).expect("it is there"), b"second");
+        run.write("result.json", b"second").expect("the file is written");
+        assert_eq!(fs::read(run.path().join("result.json")).expect("the path is readable"), b"second");
     }
 
     #[test]
@@ -273,10 +274,10 @@ mod tests {
 
     #[test]
     fn read_text_accepts_bom_and_utf16_and_rejects_binary_files() {
-        let folder = tempfile::tempdir().expect("there is room");
+        let folder = tempfile::tempdir().expect("the directory is created");
         let file = folder.path().join("x.json");
         let read = |bytes: &[u8]| {
-            fs::write(&file, bytes).expect("it can be written");
+            fs::write(&file, bytes).expect("the file is written");
             read_text(&file)
         };
         assert_eq!(read(b"\xef\xbb\xbf{}").as_deref(), Ok("{}"));
@@ -288,10 +289,10 @@ mod tests {
 
     #[test]
     fn error_for_uncreatable_output_directory_names_its_path() {
-        let out = tempfile::tempdir().expect("there is room");
+        let out = tempfile::tempdir().expect("the directory is created");
         let file = out.path().join("file");
-        fs::write(&file, b"").expect("it can be written");
-        let failed = OutputDir::create_for_run(&file, "a", "b", 1).expect_err("a file is no folder");
+        fs::write(&file, b"").expect("the file is written");
+        let failed = OutputDir::create_for_run(&file, "a", "b", 1).expect_err("the output path is a file");
         assert!(failed.to_string().contains("file"), "{failed}");
     }
 
@@ -299,7 +300,7 @@ mod tests {
     #[cfg(unix)]
     fn a_symbolic_link_is_not_followed_out_of_the_output_folder() {
         let (out, elsewhere) = (tempfile::tempdir().expect("room"), tempfile::tempdir().expect("room"));
-        std::os::unix::fs::symlink(elsewhere.path(), out.path().join("plan")).expect("links work");
+        std::os::unix::fs::symlink(elsewhere.path(), out.path().join("plan")).expect("the symlink is created");
         assert!(OutputDir::create_for_run(out.path(), "plan", "abc", 1).is_err());
         assert_eq!(file_names(elsewhere.path()), Vec::<String>::new());
     }

@@ -76,29 +76,32 @@ mod tests {
 
     #[test]
     fn index_lists_each_result_with_its_verdict_and_is_stable() {
-        let out = tempfile::tempdir().expect("there is room");
+        let out = tempfile::tempdir().expect("a temporary directory is created");
         for (folder, report) in [
             ("b/0123456789ab-seed1", "✓ HOLDS\n  more"),
             ("a/ba9876543210-prove-1", "✗ REFUTED: a|b\n"),
             ("a/other", "mine"),
         ] {
             let folder = out.path().join(folder);
-            fs::create_dir_all(&folder).expect("it can be made");
-            fs::write(folder.join(REPORT_FILE), report).expect("it can be written");
+            fs::create_dir_all(&folder).expect("the directory is created");
+            fs::write(folder.join(REPORT_FILE), report).expect("the file is written");
         }
-        fs::create_dir_all(out.path().join("c/empty")).expect("it can be made");
-        update_results_index(out.path()).expect("it can be written");
-        let first = fs::read_to_string(out.path().join(RESULTS_INDEX_FILE)).expect("it is there");
+        fs::create_dir_all(out.path().join("c/empty")).expect("the directory is created");
+        update_results_index(out.path()).expect("the file is written");
+        let first = fs::read_to_string(out.path().join(RESULTS_INDEX_FILE)).expect("the index is readable");
         let rows: Vec<&str> = first.lines().skip(4).collect();
         let want = [
             "| [a/ba9876543210-prove-1](a/ba9876543210-prove-1/) | ✗ REFUTED: a\\|b |",
             "| [b/0123456789ab-seed1](b/0123456789ab-seed1/) | ✓ HOLDS |",
         ];
         assert_eq!(rows, want);
-        update_results_index(out.path()).expect("it can be written again");
-        assert_eq!(first, fs::read_to_string(out.path().join(RESULTS_INDEX_FILE)).expect("it is there"));
-        fs::write(out.path().join(RESULTS_INDEX_FILE), "my own page").expect("it can be written");
-        update_results_index(out.path()).expect("it is left alone");
-        assert_eq!(fs::read_to_string(out.path().join(RESULTS_INDEX_FILE)).expect("it is there"), "my own page");
+        update_results_index(out.path()).expect("the index is rewritten");
+        assert_eq!(first, fs::read_to_string(out.path().join(RESULTS_INDEX_FILE)).expect("the index is readable"));
+        fs::write(out.path().join(RESULTS_INDEX_FILE), "my own page").expect("the file is written");
+        update_results_index(out.path()).expect("the user's own page causes no error");
+        assert_eq!(
+            fs::read_to_string(out.path().join(RESULTS_INDEX_FILE)).expect("the index is readable"),
+            "my own page"
+        );
     }
 }

@@ -202,31 +202,34 @@ mod tests {
     use super::*;
 
     fn append_journal_batch(folder: &Path, runs: u64) {
-        let mut journal = FileJournal::<StoredRunBatch>::open(Ok(folder), "{}", true).expect("it opens");
-        journal.keep(&format!("batch/{runs}"), &RunTotals { runs, ..RunTotals::default() }).expect("it is written");
+        let mut journal = FileJournal::<StoredRunBatch>::open(Ok(folder), "{}", true).expect("the journal opens");
+        journal
+            .keep(&format!("batch/{runs}"), &RunTotals { runs, ..RunTotals::default() })
+            .expect("the batch is saved");
     }
 
     #[test]
     fn reopened_journal_restores_batches_and_drops_a_truncated_line() {
-        let folder = tempfile::tempdir().expect("there is room");
+        let folder = tempfile::tempdir().expect("a temporary directory is created");
         append_journal_batch(folder.path(), 1);
         append_journal_batch(folder.path(), 2);
         let path = folder.path().join(JOURNAL_FILE);
-        let whole = std::fs::read(&path).expect("it is there");
-        std::fs::write(&path, &whole[..whole.len() - 3]).expect("it can be cut");
-        let journal = FileJournal::<StoredRunBatch>::open(Ok(folder.path()), "{}", true).expect("it opens");
+        let whole = std::fs::read(&path).expect("the journal is readable");
+        std::fs::write(&path, &whole[..whole.len() - 3]).expect("the file is truncated");
+        let journal = FileJournal::<StoredRunBatch>::open(Ok(folder.path()), "{}", true).expect("the journal opens");
         assert_eq!(journal.known("batch/1").map(|tally| tally.runs), Some(1));
         assert_eq!(journal.known("batch/2"), None);
         drop(journal);
         append_journal_batch(folder.path(), 2);
-        assert_eq!(std::fs::read(&path).expect("it is there"), whole);
+        assert_eq!(std::fs::read(&path).expect("the journal is readable"), whole);
     }
 
     #[test]
     fn different_proof_options_start_an_empty_journal() {
-        let folder = tempfile::tempdir().expect("there is room");
+        let folder = tempfile::tempdir().expect("a temporary directory is created");
         append_journal_batch(folder.path(), 1);
-        let other = FileJournal::<StoredRunBatch>::open(Ok(folder.path()), "{\"faults\":2}", true).expect("it opens");
+        let other =
+            FileJournal::<StoredRunBatch>::open(Ok(folder.path()), "{\"faults\":2}", true).expect("the journal opens");
         assert_eq!(other.restored_entry_count(), 0);
     }
 }

@@ -238,11 +238,11 @@ mod tests {
     #[test]
     fn allocatable_size_excludes_reserved_cpu_and_memory() {
         // GKE reports 3,920 millicores and about 12.3 of 15 GiB as allocatable on an n1-standard-4.
-        let size = allocatable_of_instance_type("n1-standard-4").expect("its name tells");
+        let size = allocatable_of_instance_type("n1-standard-4").expect("the instance type is recognized");
         assert_eq!(size.millicores, 3920);
         assert!((12_200..12_900).contains(&size.memory_mib), "{size:?}");
         // EKS reports 1,930 millicores and about 7 GiB as allocatable on an m5.large.
-        let size = allocatable_of_instance_type("m5.large").expect("its name tells");
+        let size = allocatable_of_instance_type("m5.large").expect("the instance type is recognized");
         assert!(size.millicores == 1930 && (6_300..7_200).contains(&size.memory_mib), "{size:?}");
     }
 }

@@ -247,7 +247,7 @@ mod tests {
     use crate::import::sources::read::filtered_sorted_objects;
 
     fn summarize_parsed_objects(yaml: &str) -> Vec<String> {
-        let files = InputFiles::of_text("all.yaml", yaml).expect("it is YAML");
+        let files = InputFiles::of_text("all.yaml", yaml).expect("the YAML is valid");
         let all = filtered_sorted_objects(&files, &ObjectFilter::default());
         all.iter().map(|object| format!("{:?} {}/{}", object.kind, object.namespace, object.name)).collect()
     }

@@ -135,24 +135,24 @@ mod tests {
 
     #[test]
     fn directories_are_read_up_to_the_depth_limit_and_rejected_beyond_it() {
-        let home = tempfile::tempdir().expect("there is room");
+        let home = tempfile::tempdir().expect("the test path is created");
         let nested = |levels: usize| (1..levels).fold(home.path().to_owned(), |path, _| path.join("in"));
-        fs::create_dir_all(nested(MAX_LEVELS)).expect("there is room");
-        fs::write(nested(MAX_LEVELS).join("a.yaml"), "").expect("there is room");
+        fs::create_dir_all(nested(MAX_LEVELS)).expect("the test path is created");
+        fs::write(nested(MAX_LEVELS).join("a.yaml"), "").expect("the test path is created");
         let entries = walk_directory(home.path(), &[]).expect("the depth is within the limit");
         assert!(matches!(&entries[..],
             [WalkEntry::File(path, 0)] if path.ends_with("a.yaml")
         ));
-        fs::create_dir_all(nested(MAX_LEVELS + 1)).expect("there is room");
+        fs::create_dir_all(nested(MAX_LEVELS + 1)).expect("the test path is created");
         let error = walk_directory(home.path(), &[]).expect_err("the depth exceeds the limit");
         assert_eq!(error, DirWalkLimitError::TooDeep(nested(MAX_LEVELS + 1)));
     }
 
     #[test]
     fn directory_with_too_many_entries_is_rejected() {
-        let home = tempfile::tempdir().expect("there is room");
+        let home = tempfile::tempdir().expect("the test path is created");
         for name in ["a", "b", "c"] {
-            fs::write(home.path().join(name), "").expect("there is room");
+            fs::write(home.path().join(name), "").expect("the test path is created");
         }
         let with = |left| {
             DirectoryWalker { entries: Vec::new(), remaining_entries: left, exclude: &[] }
@@ -164,9 +164,9 @@ mod tests {
     #[test]
     #[cfg(unix)]
     fn directory_links_are_reported_but_not_followed_and_devices_are_skipped() {
-        let home = tempfile::tempdir().expect("there is room");
-        std::os::unix::fs::symlink(home.path(), home.path().join("back")).expect("links work");
-        std::os::unix::fs::symlink("/dev/zero", home.path().join("endless.yaml")).expect("links work");
+        let home = tempfile::tempdir().expect("the test path is created");
+        std::os::unix::fs::symlink(home.path(), home.path().join("back")).expect("the symlink is created");
+        std::os::unix::fs::symlink("/dev/zero", home.path().join("endless.yaml")).expect("the symlink is created");
         let entries = walk_directory(home.path(), &[]).expect("the link is not followed");
         assert!(matches!(&entries[..],
             [WalkEntry::DirectorySymlink(path)] if path.ends_with("back")

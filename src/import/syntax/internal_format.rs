@@ -84,7 +84,7 @@ mod tests {
     fn internal_format_is_converted_to_the_versioned_api_format() {
         let text = r#"{"Items": [{"name": "a", "labels": {"App": "x"}, "Spec": {"Replicas": 3,
             "Template": {"labels": {"k8s-app": "x"}, "Spec": {"SecurityContext": {"HostNetwork": true}}}}}]}"#;
-        let inner = parse_documents(text, 1, &mut Vec::new()).expect("it is JSON").remove(0);
+        let inner = parse_documents(text, 1, &mut Vec::new()).expect("the text is JSON").remove(0);
         assert!(is_k8s_internal_format(&inner));
         let node = to_api_format(inner);
         let Some(YamlValue::List(items)) = node.child("items").map(|items| &items.value) else { panic!("{node:?}") };

@@ -183,8 +183,9 @@ mod tests {
         let text = "{\n \"a\": [1, -2,\n  true, null, \"x\\u0041\\n\"],\n \"metadata\": {\"managedFields\": [{\"a\": \
                     {}}],\n \"images\": \"x\"},\n \"e\": {}, \"a\": 3}";
         let (mut duplicate_keys, mut also) = (Vec::new(), Vec::new());
-        let value = parse_json(text, 7, &mut duplicate_keys).expect("it is JSON").expect("it is small");
-        assert_eq!(vec![value], parse_documents(text, 7, &mut also).expect("it is YAML, too"));
+        let value =
+            parse_json(text, 7, &mut duplicate_keys).expect("the text is JSON").expect("the JSON is within the limits");
+        assert_eq!(vec![value], parse_documents(text, 7, &mut also).expect("the JSON also parses as YAML"));
         assert_eq!((duplicate_keys.len(), duplicate_keys), (1, also));
     }
 

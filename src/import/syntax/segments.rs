@@ -204,7 +204,7 @@ mod tests {
     #[test]
     fn blanking_log_messages_preserves_lines_and_offsets() {
         let text = "E1218 10:00:00 memcache.go:265] couldn't get\nError from server\napiVersion: v1\nitems:\n- a\n";
-        let kept = blank_out_log_lines(text).expect("two lines are messages");
+        let kept = blank_out_log_lines(text).expect("the text has two log lines");
         assert_eq!(kept.lines().map(str::trim).collect::<Vec<_>>(), ["", "", "apiVersion: v1", "items:", "- a"]);
         assert_eq!(kept.len(), text.len());
         assert_eq!(blank_out_log_lines("kind Pod\nspe\n"), None);

@@ -439,7 +439,8 @@ mod tests {
 
     #[test]
     fn aliases_are_expanded_and_explicit_keys_override_merge_keys() {
-        let all = parse_yaml_text("p: &p {period: 5, path: /}\nq: {<<: *p, period: 6}\nr: *p\n").expect("it is YAML");
+        let all =
+            parse_yaml_text("p: &p {period: 5, path: /}\nq: {<<: *p, period: 6}\nr: *p\n").expect("the YAML is valid");
         let values = ["q.period", "q.path", "r.period"].map(|path| all[0].root().text_at(path));
         assert_eq!(values, [Some("6"), Some("/"), Some("5")]);
     }
@@ -447,7 +448,7 @@ mod tests {
     #[test]
     fn duplicate_key_uses_the_last_value_and_reports_its_line() {
         let mut duplicate_keys = Vec::new();
-        let all = parse_documents("a: 1\nb: 2\na: 3\n", 10, &mut duplicate_keys).expect("it is YAML");
+        let all = parse_documents("a: 1\nb: 2\na: 3\n", 10, &mut duplicate_keys).expect("the YAML is valid");
         assert_eq!(all[0].root().text_at("a"), Some("3"));
         assert_eq!(duplicate_keys, [DuplicateKey { key: Some("a".to_owned()), line: 12 }]);
     }
@@ -484,8 +485,8 @@ mod tests {
 
     #[test]
     fn managed_fields_are_dropped_and_later_keys_are_kept() {
-        let all =
-            parse_yaml_text("metadata:\n  managedFields: [{a: {b: 1}}]\n  labels: {images: x}\n").expect("it is YAML");
+        let all = parse_yaml_text("metadata:\n  managedFields: [{a: {b: 1}}]\n  labels: {images: x}\n")
+            .expect("the YAML is valid");
         assert_eq!(all[0].root().text_at("metadata.labels.images"), Some("x"));
         let managed_fields = all[0].child("metadata").and_then(|data| data.child("managedFields"));
         assert!(managed_fields.is_some_and(|node| node.child("a").is_none()));

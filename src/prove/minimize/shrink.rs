@@ -503,7 +503,8 @@ at = "workers-1:gate"
 "#;
 
     fn new_minimizer<'s>(extensions: &'s Extensions, stop: &'s AtomicBool) -> Minimizer<'s> {
-        let table = scenario::parse("exposed.toml", NO_PRE_STOP_SCENARIO, &[], None).expect("it is valid").table;
+        let table =
+            scenario::parse("exposed.toml", NO_PRE_STOP_SCENARIO, &[], None).expect("the scenario is valid").table;
         let run = FailingRun { name: "exposed", extensions, seed: 1, invariant: "no-exposure", scenario_faults: 0 };
         Minimizer::new(run, table, None, edit::table_value(vec![]), stop)
     }
@@ -513,16 +514,22 @@ at = "workers-1:gate"
         let (extensions, stop) = (Extensions::new(), AtomicBool::new(false));
         let mut minimizer = new_minimizer(&extensions, &stop);
         let table = minimizer.table.clone();
-        let found = sim::run(&minimizer.parse_scenario(&table).expect("it is valid"), 1, RunOptions::default())
-            .expect("it runs");
+        let found =
+            sim::run(&minimizer.parse_scenario(&table).expect("the scenario is valid"), 1, RunOptions::default())
+                .expect("the scenario runs");
         assert!(minimizer.record_original_run(&found).is_some());
         let mut fault_free = table.clone();
         edit::remove_value_at_path(&mut fault_free, &key_path(&["fault"]));
-        let with = minimizer.simulate_smaller(&table).expect("it runs").and_then(|outcome| main_loss_cause(&outcome));
-        let without =
-            minimizer.simulate_smaller(&fault_free).expect("it runs").and_then(|outcome| main_loss_cause(&outcome));
-        assert!(without.is_some() && with != without, "with {with:?}, without {without:?}");
-        assert!(!minimizer.needs_every_fault(&table).expect("it runs"));
+        let with = minimizer
+            .simulate_smaller(&table)
+            .expect("the scenario runs")
+            .and_then(|outcome| main_loss_cause(&outcome));
+        let without = minimizer
+            .simulate_smaller(&fault_free)
+            .expect("the scenario runs")
+            .and_then(|outcome| main_loss_cause(&outcome));
+        assert!(without.is_some() && with != without, "main loss cause with the fault: {with:?}, without: {without:?}");
+        assert!(!minimizer.needs_every_fault(&table).expect("the scenario runs"));
     }
 
     #[test]

@@ -268,7 +268,7 @@ mod tests {
         let unfinished = AcceptedResult { unfinished: true, ..sample_baseline_entry() };
         assert_eq!(unfinished.worse(&worse), ["verdict: not refuted within the time budget, now REFUTED"]);
         let refuted = AcceptedResult { refuted: true, ..unfinished };
-        assert!(refuted.worse(&worse).is_empty(), "it had not come to the rest");
+        assert!(refuted.worse(&worse).is_empty(), "an unfinished, refuted baseline reports no regression");
         assert!(lines.contains(&"requests lost in the worst run: was 0, now 12".to_owned()));
     }
 }

@@ -280,7 +280,7 @@ mod tests {
         canvas.hatch(10, 20, 30, 12, 5, VERMILLION);
         assert!(canvas.shapes.len() > 5);
         for mark in &canvas.shapes {
-            let DrawPrimitive::Line { from, to, .. } = mark else { panic!("a hatch is lines") };
+            let DrawPrimitive::Line { from, to, .. } = mark else { panic!("hatching consists only of lines") };
             for (x, y) in [from, to] {
                 assert!((10..=40).contains(x) && (20..=32).contains(y), "{mark:?}");
             }
@@ -292,7 +292,7 @@ mod tests {
         let mut canvas = Canvas::new(300, 40);
         let name = "</text><script>alert(1)</script>\u{1b}[31m\u{202e}&\u{ffff}";
         canvas.text((5, 20), name, 12, TEXT_COLOR, Align::Start);
-        let svg = canvas.svg().expect("it draws");
+        let svg = canvas.svg().expect("the chart renders");
         assert!(!svg.contains("<script") && !svg.contains('\u{1b}') && !svg.contains('\u{202e}'), "{svg}");
         assert!(svg.contains("&lt;script&gt;") && svg.contains("\\u{1b}") && !svg.contains('\u{ffff}'), "{svg}");
     }

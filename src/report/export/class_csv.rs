@@ -54,7 +54,7 @@ mod tests {
         let student = "=HYPERLINK(\"http://x\",\"me\")".to_owned();
         let one = LabProgress { folder: student.clone(), student, lab: Some(1), state: LabState::Passed, hints: 2 };
         let text = table(&[one]);
-        let row = text.lines().nth(1).expect("a row below the head");
+        let row = text.lines().nth(1).expect("the CSV has a data row");
         assert!(row.starts_with("\"'=HYPERLINK(") && row.contains(",1,"), "{row}");
     }
 }

@@ -201,7 +201,7 @@ mod tests {
         let versions: Vec<String> =
             lanes[3].instance_lifetimes.iter().map(|(_, version)| version.to_string()).collect();
         assert_eq!(versions, ["1.14.10", "1.15.7"]);
-        assert!(lanes[3].instance_lifetimes[0].0.1 < lanes[3].instance_lifetimes[1].0.0, "a gap between two machines");
+        assert!(lanes[3].instance_lifetimes[0].0.1 < lanes[3].instance_lifetimes[1].0.0, "instances do not overlap");
     }
 
     #[test]

@@ -84,7 +84,7 @@ mod tests {
         let long = format!("{}'{}", "a b".repeat(60), "$x".repeat(50));
         let quoted = shell_quoted_lines("printf '%s|'", &to_owned_strings(&[&long, "", "b"])).join("\n");
         assert!(quoted.lines().all(|line| columns(line) <= 80), "{quoted}");
-        let out = std::process::Command::new("sh").arg("-c").arg(&quoted).output().expect("there is a shell");
+        let out = std::process::Command::new("sh").arg("-c").arg(&quoted).output().expect("sh runs");
         assert_eq!(String::from_utf8_lossy(&out.stdout), format!("{long}||b|"));
     }
 }

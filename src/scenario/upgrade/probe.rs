@@ -177,7 +177,7 @@ mod tests {
         let text = "[[probe]]\nname = \"puts\"\nkind = \"etcd-put\"\ntarget = \"each-member\"\ninterval = \"20ms\"\n\
                     [[probe]]\nname = \"writes\"\nkind = \"api-write\"\ntarget = \"master-2\"\nin_flight_max = 7\n\
                     until = \"9s\"\n";
-        let scenario = parse_with_synthetic_probes(text).expect("it is sound");
+        let scenario = parse_with_synthetic_probes(text).expect("the probes are valid");
         let probes = &scenario.spec.probes;
         assert_eq!(probes.len(), 2);
         let (puts, writes) = (&probes[ProbeId(0)], &probes[ProbeId(1)]);
@@ -185,7 +185,7 @@ mod tests {
         assert_eq!((puts.interval, puts.until), (Span::millis(20), None));
         assert_eq!((writes.target, writes.in_flight_max), (ProbeTarget::Master(MasterId(1)), Some(7)));
         assert_eq!(writes.until, Some(Span::secs(9)));
-        let again = parse("probes", resolved(&scenario), &[], None).expect("the resolved form is sound");
+        let again = parse("probes", resolved(&scenario), &[], None).expect("the resolved scenario is valid");
         assert_eq!(again.spec, scenario.spec);
     }
 
@@ -197,7 +197,7 @@ mod tests {
             ("api-write", "workers-1", "not a valid target for a synthetic probe"),
         ] {
             let text = format!("[[probe]]\nname = \"p\"\nkind = \"{kind}\"\ntarget = \"{target}\"\n");
-            let refused = parse_with_synthetic_probes(&text).expect_err("it is wrong");
+            let refused = parse_with_synthetic_probes(&text).expect_err("the probe is invalid");
             assert!(refused.contains(says), "{refused}");
         }
     }

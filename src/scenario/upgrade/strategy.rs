@@ -211,7 +211,7 @@ mod tests {
         assert!(!is_setting_of_other_strategy_only("surge", &TEST_STRATEGY_WITH_SURGE, &all));
         assert!(
             !is_setting_of_other_strategy_only("surgee", &TEST_STRATEGY_WITHOUT_SURGE, &all),
-            "a slip is the reader's to report"
+            "a misspelled key is not another strategy's setting"
         );
         assert!(!is_setting_of_other_strategy_only("name", &TEST_STRATEGY_WITHOUT_SURGE, &all));
     }

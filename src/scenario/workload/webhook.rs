@@ -159,17 +159,17 @@ mod tests {
     #[test]
     fn webhook_round_trips_through_the_resolved_scenario() {
         let text = "rules = [\"CREATE pods\", \"* nodes\"]\nexempt = [\"policy\"]\ntimeout = \"5s\"\n";
-        let scenario = parse_with_webhook(text).expect("it is sound");
+        let scenario = parse_with_webhook(text).expect("the webhook is valid");
         let webhook = &scenario.spec.webhooks[WebhookId(0)];
         assert!(webhook.fails && !webhook.mutating && webhook.rules.len() == 2 && webhook.exempt.len() == 1);
-        let again = parse("webhooks", resolved(&scenario), &[], None).expect("the resolved form is sound");
+        let again = parse("webhooks", resolved(&scenario), &[], None).expect("the resolved scenario is valid");
         assert_eq!(again.spec, scenario.spec);
     }
 
     #[test]
     fn unsupported_webhook_rule_is_rejected_with_the_valid_choices() {
         for text in ["rules = [\"UPDATE secrets\"]\n", "rules = [\"pods\"]\n"] {
-            let refused = parse_with_webhook(text).expect_err("it is wrong");
+            let refused = parse_with_webhook(text).expect_err("the rule is unsupported");
             assert!(refused.contains("is not a supported webhook rule") && refused.contains("leases"), "{refused}");
         }
     }

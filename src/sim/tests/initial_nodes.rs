@@ -23,9 +23,9 @@ fn every_strategy_upgrades_old_and_cordoned_nodes() {
         let with = |version| {
             parse("old", &MIXED_VERSION_SCENARIO_TOML.replace("OLDEST", version), &[], Some(strategy.entry.name)).ok()
         };
-        let scenario = ["1.31.0", "1.32.0", "1.33.0"].into_iter().find_map(with).expect("one of them is valid");
-        let mut run = Simulation::new(&scenario, 1, false).expect("it starts");
-        run.run_event_loop(&scenario, RunOptions::default()).expect("it runs");
+        let scenario = ["1.31.0", "1.32.0", "1.33.0"].into_iter().find_map(with).expect("one version is valid");
+        let mut run = Simulation::new(&scenario, 1, false).expect("the simulation starts");
+        run.run_event_loop(&scenario, RunOptions::default()).expect("the scenario runs");
         let workers = run.world.cloud().instances().iter().filter(|it| it.running && it.pool.is_some());
         let old = workers.filter(|it| it.version != scenario.spec.control_plane.to);
         left_behind.extend(old.map(|it| format!("{}: {}", strategy.entry.name, it.label)));

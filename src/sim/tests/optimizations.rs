@@ -69,9 +69,9 @@ fn trace_hash_and_event_count(scenario_name: &str, seed: u64, change: fn(&mut Wo
 }
 
 fn run_with_modified_world(scenario: &Scenario, seed: u64, modify_world: fn(&mut World)) -> Outcome {
-    let mut simulation = Simulation::new(scenario, seed, false).expect("its cluster is healthy");
+    let mut simulation = Simulation::new(scenario, seed, false).expect("the initial cluster is healthy");
     modify_world(&mut simulation.world);
-    simulation.complete(scenario, RunOptions::default()).expect("it ends").outcome
+    simulation.complete(scenario, RunOptions::default()).expect("the run finishes").outcome
 }
 
 proptest! {
@@ -115,12 +115,12 @@ fn aggregating_endpoints_of_a_large_workload_does_not_change_the_run() {
         assert_eq!(counts(&crowded.requests), counts(&listed.requests), "seed {seed}");
         lost += crowded.requests.lost;
     }
-    assert!(lost > 0, "crowds are left, and found again");
+    assert!(lost > 0, "the scenario must lose requests to exercise endpoint aggregation");
 }
 
 #[test]
 fn lazy_watch_delivery_saves_over_a_tenth_of_the_events() {
     let (_, few) = trace_hash_and_event_count("perf/roll-500", 1, |_| {});
     let (_, many) = trace_hash_and_event_count("perf/roll-500", 1, World::delivers_eagerly);
-    assert!(few * 10 < many * 9, "{few} events instead of {many}");
+    assert!(few * 10 < many * 9, "{few} events with lazy delivery, {many} with eager delivery");
 }

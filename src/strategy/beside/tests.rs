@@ -19,7 +19,7 @@ fn autoscaled_cluster_spec(workers: u32) -> Spec {
 }
 
 fn actor_with_defaults(name: &str) -> Box<dyn Actor> {
-    let entry = find(name).expect("it is listed");
+    let entry = find(name).expect("the actor is in the catalog");
     (entry.build)(&entry.entry.defaults())
 }
 
@@ -27,11 +27,11 @@ fn actor_with_defaults(name: &str) -> Box<dyn Actor> {
 fn every_background_controller_is_valid_and_builds_with_default_settings() {
     for entry in CATALOG {
         assert_eq!(entry.entry.mistakes(), Vec::<String>::new());
-        assert!(std::ptr::eq(find(entry.entry.name).expect("it is listed"), *entry));
+        assert!(std::ptr::eq(find(entry.entry.name).expect("the actor is in the catalog"), *entry));
         let actor = (entry.build)(&entry.entry.defaults());
         assert_eq!(format!("{actor:?}"), format!("{:?}", actor.boxed_clone()));
     }
-    assert_eq!(find("cluster-autoscaller").expect_err("no such name").nearest, Some("cluster-autoscaler"));
+    assert_eq!(find("cluster-autoscaller").expect_err("the actor name is unknown").nearest, Some("cluster-autoscaler"));
 }
 
 /// Source: cluster-autoscaler FAQ: --scan-interval is 10 s, and an unschedulable pod triggers a scale-up.
@@ -40,11 +40,13 @@ fn autoscaler_scales_up_at_its_next_scan_for_an_unschedulable_pod() {
     let mut harness = Harness::new(autoscaled_cluster_spec(1), actor_with_defaults("cluster-autoscaler"));
     harness.add_ready_pods(&["workers-1", "workers-1"]);
     harness.schedule_action(time_at_secs(13), |harness| {
-        harness.apply_store_change(&Change::CreatePod { set: crate::world::ids::SetId(0) }).expect("a pod of web");
+        harness
+            .apply_store_change(&Change::CreatePod { set: crate::world::ids::SetId(0) })
+            .expect("a web pod is created");
     });
     harness.run_until(time_at_secs(300));
     assert_eq!(harness.logged_at("order grow workers by place 2"), Some(time_at_secs(20)));
-    assert_eq!(harness.count_logged("order grow workers by place 3"), 0, "one is enough, and it is on its way");
+    assert_eq!(harness.count_logged("order grow workers by place 3"), 0, "the pending node is enough");
 }
 
 /// Source: cluster-autoscaler FAQ: --scale-down-unneeded-time is 10 min, utilization must be below 50%, and the pods
@@ -59,7 +61,7 @@ fn autoscaler_removes_a_node_that_is_unneeded_for_ten_minutes() {
     assert_eq!(harness.expect_logged_at("order retire workers-3").secs_f64() as u64 / 10, 60);
     let others_removed =
         harness.count_logged("order retire workers-1") + harness.count_logged("order retire workers-2");
-    assert_eq!(others_removed, 1, "never below one");
+    assert_eq!(others_removed, 1, "the last worker is never removed");
 }
 
 #[test]
@@ -94,7 +96,7 @@ fn autoscaler_abandons_a_scale_down_that_a_pdb_blocks_for_two_minutes() {
     harness.run_until(time_at_secs(800));
     assert_eq!(harness.count_logged("order uncordon workers-1"), 1);
     let (down, up) = (harness.logged_at("order cordon workers-1"), harness.logged_at("order uncordon workers-1"));
-    let lasted = up.expect("it gives up").since(down.expect("it begins"));
+    let lasted = up.expect("the node is uncordoned").since(down.expect("the node is cordoned"));
     assert!((120..=130).contains(&lasted.as_nanos().div_euclid(1_000_000_000)), "{lasted}");
 }
 
@@ -106,7 +108,9 @@ fn autoscaler_abandons_an_unregistered_instance_and_backs_off_its_group() {
     harness.add_ready_pods(&["workers-1", "workers-1"]);
     harness.broken_boot = true;
     harness.schedule_action(time_at_secs(5), |harness| {
-        harness.apply_store_change(&Change::CreatePod { set: crate::world::ids::SetId(0) }).expect("a pod of web");
+        harness
+            .apply_store_change(&Change::CreatePod { set: crate::world::ids::SetId(0) })
+            .expect("a web pod is created");
     });
     harness.run_until(time_at_secs(1500));
     assert_eq!(harness.times_logged("order grow"), [time_at_secs(10), time_at_secs(10 + 900 + 300)]);
@@ -123,7 +127,7 @@ fn descheduler_evicts_pods_above_a_nodes_even_share_once_per_interval() {
     assert_eq!(asked, [1, 1]);
     let calls = harness.actor_calls;
     harness.run_until(time_at_secs(3600));
-    assert!(harness.actor_calls <= calls + 2, "refused, and nothing changes: it finds what it found");
+    assert!(harness.actor_calls <= calls + 2, "the descheduler stays idle after refused evictions");
 }
 
 #[test]
@@ -131,7 +135,7 @@ fn descheduler_evicts_nothing_when_no_other_node_is_schedulable() {
     let mut harness = Harness::new(cluster_spec(1, 2), actor_with_defaults("descheduler"));
     harness.add_ready_pods(&["workers-1", "workers-1"]);
     let node = harness.node_id_by_name("workers-2");
-    harness.apply_store_change(&Change::Cordon { node, unschedulable: true }).expect("it exists");
+    harness.apply_store_change(&Change::Cordon { node, unschedulable: true }).expect("the node exists");
     harness.run_until(time_at_secs(600));
     assert_eq!(harness.log, []);
 }
@@ -151,7 +155,7 @@ fn each_auto_repair_applies_its_repair_action_after_its_delay() {
     assert_eq!(first("gke-auto-repair", 1000), (700, "order cordon workers-2".to_owned()));
     assert_eq!(first("eks-auto-repair", 3000), (1900, "order cordon workers-2".to_owned()));
     assert_eq!(first("machine-health-check", 1000), (400, "order cordon workers-2".to_owned()));
-    assert_eq!(sick("aks-auto-repair", 1000), [(700, "order reboot workers-2".to_owned())], "and that helps");
+    assert_eq!(sick("aks-auto-repair", 1000), [(700, "order reboot workers-2".to_owned())], "a reboot is enough");
     assert_eq!(sick("gke-auto-repair", 1000).last(), Some(&(700, "order terminate workers-2".to_owned())));
     assert_eq!(sick("gke-auto-repair", 699), []);
 }

@@ -122,12 +122,12 @@ mod tests {
     #[test]
     fn replica_counts_approximate_the_canary_weight_and_keep_a_stable_pod_until_the_end() {
         assert_eq!(split(10, 10, true), (1, 9));
-        assert_eq!(split(10, 5, true), (1, 10), "one of eleven is nearer to 5 % than one of ten");
-        assert_eq!(split(2, 60, true), (2, 1), "two thirds are nearer than a half");
+        assert_eq!(split(10, 5, true), (1, 10), "1/11 is closer to 5% than 1/10");
+        assert_eq!(split(2, 60, true), (2, 1), "2/3 is closer to 60% than 1/2");
         assert_eq!(split(2, 60, false), (1, 1));
         assert_eq!(split(1, 5, true), (1, 1));
         assert_eq!(split(1, 95, true), (1, 1));
-        assert_eq!(split(3, 50, false), (2, 1), "of two equally near the larger");
+        assert_eq!(split(3, 50, false), (2, 1), "a tie picks the larger canary");
         assert_eq!((split(4, 0, true), split(4, 100, true)), ((0, 4), (4, 0)));
         assert_eq!(split(1, 40, false), (0, 1));
     }

@@ -59,7 +59,7 @@ mod tests {
 
     #[test]
     fn canary_steps_parse_in_order_and_invalid_ones_are_reported() {
-        let read = steps("weight 20, pause 1m, analysis, scale 3, pause").expect("they are sound");
+        let read = steps("weight 20, pause 1m, analysis, scale 3, pause").expect("the steps are valid");
         let minute = CanaryStep::Pause(Some(Span::mins(1)));
         assert_eq!(
             read,

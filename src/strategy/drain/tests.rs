@@ -116,7 +116,7 @@ fn a_pod_with_two_pdbs_fails_to_evict_while_other_evictions_continue() {
     let expected = [WaitReason::SeveralBudgets { pod: PodId(0) }, WaitReason::Terminating { pod: pending }];
     assert_eq!(harness.wait_reasons(), expected);
     harness.run_until(time_at_secs(100));
-    let (at, result) = harness.outcome.clone().expect("it has ended");
+    let (at, result) = harness.outcome.clone().expect("the drain has ended");
     assert_eq!(at, Time::ZERO + Span::millis(12_020));
     assert!(result.expect_err("one task failed").contains(ApiError::SeveralBudgets.name()));
 }
@@ -125,7 +125,7 @@ fn a_pod_with_two_pdbs_fails_to_evict_while_other_evictions_continue() {
 fn a_pod_that_is_gone_before_its_eviction_counts_as_done() {
     let mut harness = harness_with_pods(1, None);
     harness.schedule_action(Time::ZERO + Span::millis(15), |harness| {
-        harness.apply_store_change(&Change::RemovePod { pod: PodId(0) }).expect("it exists");
+        harness.apply_store_change(&Change::RemovePod { pod: PodId(0) }).expect("the pod exists");
     });
     harness.run_until(time_at_secs(10));
     assert_eq!(harness.outcome, Some((Time::ZERO + Span::millis(20), Ok(()))));
@@ -138,7 +138,7 @@ fn drain_timeout_fails_a_terminating_pod_at_the_next_poll() {
     harness.pod_termination_time = Span::secs(60);
     harness.run_until(time_at_secs(100));
     assert_eq!(harness.end_time(), Time::ZERO + Span::millis(6_020));
-    assert!(harness.upgrade_result().expect_err("too late").contains("to terminate: global timeout reached"));
+    assert!(harness.upgrade_result().expect_err("a timeout").contains("to terminate: global timeout reached"));
 }
 
 #[test]

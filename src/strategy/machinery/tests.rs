@@ -27,11 +27,11 @@ fn hours_logged(harness: &Harness, prefix: &str) -> Vec<u64> {
 fn a_surge_upgrade_removes_the_old_node_only_when_the_new_one_is_ready() {
     let mut harness = harness_for_strategy("gke-surge");
     harness.run_until(time_at_hours(1));
-    let grown = harness.logged_at("order grow workers by place 3").expect("a machine more");
+    let grown = harness.logged_at("order grow workers by place 3").expect("a surge node is requested");
     let cordoned = harness
         .logged_at("order cordon workers-1")
         .or(harness.logged_at("order cordon workers-2"))
-        .expect("an old one");
+        .expect("an old node is cordoned");
     assert!(cordoned >= grown + Span::secs(40 + 60 + 10));
     assert_eq!(harness.times_logged("order retire").len(), 2);
     assert_eq!(harness.upgrade_result(), Ok(()));
@@ -44,7 +44,7 @@ fn a_static_pod_that_stays_unready_restores_the_old_manifests() {
     harness.broken_image = true;
     harness.run_until(time_at_hours(1));
     let (at, result) = harness.outcome.clone().expect("the command fails");
-    assert!(result.expect_err("it fails").contains("to become ready at the new version"));
+    assert!(result.expect_err("the upgrade fails").contains("to become ready at the new version"));
     let swaps: Vec<(Time, String)> =
         harness.log.iter().filter(|(_, line)| line.starts_with("order swap")).cloned().collect();
     let [(tried, to), (back, from)] = swaps.as_slice() else { panic!("{}", harness.transcript()) };
@@ -108,10 +108,10 @@ fn a_closed_maintenance_window_launches_nothing_but_started_blue_green_continues
     let window = "maintenance_window_start = \"2h\"\nmaintenance_window_duration = \"4m\"";
     let mut surge = harness_with_settings("gke-surge", window, 1, 2);
     surge.run_until(time_at_hours(80));
-    assert_eq!(hours_logged(&surge, "order grow"), [2, 26], "a node a day");
+    assert_eq!(hours_logged(&surge, "order grow"), [2, 26], "one node is upgraded per day");
     let mut blue = harness_with_settings("gke-blue-green", window, 1, 2);
     blue.run_until(time_at_hours(80));
-    assert_eq!(hours_logged(&blue, "order retire"), [3, 3], "one day, soak and all");
+    assert_eq!(hours_logged(&blue, "order retire"), [3, 3], "the upgrade and soak fit in one window");
 }
 
 #[test]
@@ -143,7 +143,7 @@ fn quorum_guard_allows_one_control_plane_node_down_despite_max_unavailable() {
         (harness.times_logged("order reboot master"), harness.times_logged("order reboot workers"));
     assert!(masters.windows(2).all(|pair| pair[1] >= pair[0] + Span::secs(70)), "{masters:?}");
     assert_eq!((masters.len(), workers.len()), (3, 3));
-    assert!(workers.iter().all(|at| *at == workers[0]), "workers go together: {workers:?}");
+    assert!(workers.iter().all(|at| *at == workers[0]), "workers are upgraded at the same time: {workers:?}");
 }
 
 #[test]
@@ -151,7 +151,7 @@ fn openshift_alerts_after_an_hour_of_draining_and_keeps_trying() {
     let mut harness = harness_for_strategy("openshift-mco");
     harness.add_ready_pod_on_node("workers-1");
     harness.run_until(time_at_hours(5));
-    let drains = harness.logged_at("begin draining workers-1").expect("it drains");
+    let drains = harness.logged_at("begin draining workers-1").expect("the drain starts");
     let alerts = harness.expect_logged_at("remark: alert: drain of node workers-1 has not finished yet");
     assert_eq!(alerts, drains + Span::mins(60));
     assert!(harness.outcome.is_none());
@@ -172,7 +172,7 @@ fn a_pod_is_deleted_its_own_grace_period_before_the_node_termination_deadline() 
     let mut harness = harness_with_settings("karpenter-drift", "termination_grace_period = \"30m\"", 1, 1);
     harness.add_ready_pod_on_node("workers-1");
     harness.run_until(time_at_hours(3));
-    let drains = harness.logged_at("begin draining workers-1").expect("it drains");
+    let drains = harness.logged_at("begin draining workers-1").expect("the drain starts");
     let grace = harness.spec.apps.iter().next().expect("web").grace;
     assert_eq!(harness.logged_at("order delete web-0"), Some(drains + Span::mins(30) - grace));
 }
@@ -182,7 +182,7 @@ fn gardener_deletes_a_pod_after_its_eviction_retries_not_at_the_drain_timeout() 
     let mut harness = harness_with_settings("gardener-mcm", "max_evict_retries = 30", 1, 1);
     harness.add_ready_pod_on_node("workers-1");
     harness.run_until(time_at_hours(3));
-    let tried = harness.logged_at("order evict web-0").expect("it is evicted first");
+    let tried = harness.logged_at("order evict web-0").expect("eviction is tried first");
     assert_eq!(harness.logged_at("order delete web-0"), Some(tried + Span::mins(10)));
 }
 
@@ -206,7 +206,7 @@ fn canceling_during_a_drain_restores_the_old_nodes() {
         let mut harness = harness_with_settings(name, "cancel_after = \"3m\"", 1, 2);
         harness.add_ready_pods(&["workers-1", "workers-2"]);
         harness.run_until(time_at_hours(3));
-        assert!(harness.upgrade_result().expect_err("it goes back").contains("rolled back"), "{name}");
+        assert!(harness.upgrade_result().expect_err("the upgrade rolls back").contains("rolled back"), "{name}");
         let back = harness.logged_at("order uncordon workers-1").expect("blue is uncordoned");
         assert!(harness.log.iter().all(|(at, line)| *at < back || !line.starts_with("order grow")), "{name}");
         for green in ["workers-3", "workers-4"] {
@@ -240,7 +240,7 @@ fn an_eks_control_plane_rolls_back_if_it_is_not_healthy_in_time() {
     harness.schedule_action(time_at_secs(200), |harness| harness.broken_image = true);
     harness.schedule_action(time_at_secs(1300), |harness| harness.broken_image = false);
     harness.run_until(time_at_hours(3));
-    assert!(harness.upgrade_result().expect_err("it failed").contains("masters was rolled back"));
+    assert!(harness.upgrade_result().expect_err("the upgrade fails").contains("masters was rolled back"));
     let reverts = ["template of masters: 1.14.10", "order template of masters: 1.14.10"];
     assert_eq!(harness.count_logged(reverts[0]) + harness.count_logged(reverts[1]), 1);
     let masters = harness.instances.iter().filter(|machine| machine.running && machine.master.is_some());

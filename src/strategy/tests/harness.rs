@@ -87,7 +87,7 @@ pub(crate) fn build_strategy(name: &str, settings_toml: &str) -> Box<dyn Actor> 
     let source = sources.add("settings.toml", settings_toml);
     let table = parse(&sources, source, &problems);
     let mut reader = Reader::new(&table, &problems);
-    let strategy = find(name).expect("it is listed");
+    let strategy = find(name).expect("the strategy is in the catalog");
     let values = read(strategy.entry, &mut reader);
     reader.finish();
     assert!(problems.is_empty(), "{name}: {:?}", problems.sorted());
@@ -161,7 +161,7 @@ impl Harness {
         self.instances.push(Instance { pool, master: replica, slot, zone, version, detached, running, label })
     }
     pub(crate) fn node_id_by_name(&self, label: &str) -> NodeId {
-        self.instances.entries().find(|(_, machine)| machine.label == label).expect("a machine of this label").0
+        self.instances.entries().find(|(_, machine)| machine.label == label).expect("an instance has this label").0
     }
     pub(crate) fn apply_store_change(&mut self, change: &Change) -> Result<(), ApiError> {
         let result = self.store.apply(change, self.now).map(|_| ());
@@ -188,7 +188,7 @@ impl Harness {
             Change::Bind { pod, node },
             Change::PodStatus { pod, phase: Phase::Running, ready: true },
         ] {
-            self.apply_store_change(&change).expect("a pod of web");
+            self.apply_store_change(&change).expect("a web pod is created");
         }
         pod
     }
@@ -203,7 +203,7 @@ impl Harness {
         let known = self.store.budgets().since(budget);
         let disrupted = Vec::new();
         let change = Change::BudgetStatus { budget, allowed, healthy: 3, desired: 2, expected: 3, disrupted, known };
-        self.apply_store_change(&change).expect("nobody else writes it");
+        self.apply_store_change(&change).expect("the write does not conflict");
     }
     /// Makes the API server available (`Ok`), or makes every request fail with the given error.
     pub(crate) fn set_api_availability(&mut self, api: Result<(), ApiError>) {
@@ -239,7 +239,8 @@ impl Harness {
             };
             self.now = next;
             if let Some((at, order)) = event.filter(|(at, _)| *at == next) {
-                let index = self.events.iter().position(|(a, o, _)| (*a, *o) == (at, order)).expect("just seen");
+                let index =
+                    self.events.iter().position(|(a, o, _)| (*a, *o) == (at, order)).expect("the event is queued");
                 let (_, _, action) = self.events.swap_remove(index);
                 action(self);
                 if self.command_results.is_empty() {
@@ -275,7 +276,7 @@ impl Harness {
 
     fn call_actor_and_run_commands(&mut self) {
         self.actor_calls += 1;
-        assert!(self.actor_calls < MAX_CALLS_TO_TOOL_UNDER_TEST, "the actor is called without end");
+        assert!(self.actor_calls < MAX_CALLS_TO_TOOL_UNDER_TEST, "the actor exceeded the call limit");
         self.cluster_changed = false;
         let answers = std::mem::take(&mut self.command_results);
         let mut instance_index = InstanceIndex::default();

@@ -253,7 +253,7 @@ mod tests {
         let mut probes = Probes::begin(&mut fake.ctx());
         while let Some(popped) = fake.effects.queue.pop() {
             fake.now = popped.at;
-            let Event::Probe(event) = popped.event else { panic!("only probes are on this fake") };
+            let Event::Probe(event) = popped.event else { panic!("expected a probe event") };
             let mut ctx = fake.ctx();
             match event {
                 ProbeEvent::Sends(probe) => {
@@ -269,7 +269,7 @@ mod tests {
                         probes.ends(request, Err(ApiError::Timeout), Span::ZERO, &mut ctx);
                     }
                 }
-                ProbeEvent::Arrives(_) | ProbeEvent::Fails { .. } => panic!("nothing is sent here"),
+                ProbeEvent::Arrives(_) | ProbeEvent::Fails { .. } => panic!("this test sends no such event"),
             }
         }
         assert_eq!(probes.in_flight(TEST_PROBE_ID, Some(MasterId(1))), 0, "every request ends");
@@ -281,7 +281,7 @@ mod tests {
             .iter()
             .map(|fact| match *fact {
                 Fact::Probed { sent, .. } => sent,
-                _ => panic!("only probes are on this fake"),
+                _ => panic!("expected a probe event"),
             })
             .collect();
         sent.sort_unstable();

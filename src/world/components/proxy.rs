@@ -236,7 +236,7 @@ mod tests {
         let mut done = Vec::new();
         while let Some(popped) = fake.effects.queue.pop() {
             fake.now = popped.at;
-            let Event::Proxy(event) = popped.event else { panic!("only proxies act here") };
+            let Event::Proxy(event) = popped.event else { panic!("expected a kube-proxy event") };
             proxies.step(event, &mut fake.ctx());
             for notice in std::mem::take(&mut fake.effects.notices) {
                 if let Notice::Rules(node, _, revision) = notice {

@@ -563,10 +563,7 @@ const REPLY_TOKEN_INCARNATION_MASK: u32 = 31;
 /// (`kind`, below 16; 0 is a Lease write), the process's start count (`incarnation`) modulo 32, and the index of the
 /// written object (below 8 million).
 fn pack_reply_token(kind: u32, incarnation: u32, index: usize) -> u32 {
-    debug_assert!(
-        index < 1 << REPLY_TOKEN_INCARNATION_SHIFT,
-        "too many Lease objects: the index does not fit in its bit field"
-    );
+    debug_assert!(index < 1 << REPLY_TOKEN_INCARNATION_SHIFT, "the object index does not fit in a reply token");
     kind << REPLY_TOKEN_KIND_SHIFT
         | (incarnation & REPLY_TOKEN_INCARNATION_MASK) << REPLY_TOKEN_INCARNATION_SHIFT
         | index as u32

@@ -23,7 +23,7 @@ impl Harness {
     }
     fn leader(&self) -> MasterId {
         let mut ids = self.election.candidates.ids();
-        ids.find(|master| self.election.is_leader(*master)).expect("one leads")
+        ids.find(|master| self.election.is_leader(*master)).expect("one candidate is the leader")
     }
     fn set_api_access(&mut self, replica: MasterId, has_access: bool) {
         self.election.set_api_access(replica, has_access, &mut self.fake.ctx());
@@ -221,7 +221,8 @@ fn after_an_api_outage_a_standby_takes_over_at_once_or_one_lease_duration_later(
         for master in 0..3 {
             play.set_api_access(MasterId(master), true);
         }
-        let (_, at) = play.run_until_elected(FAULT_START_TIME + Span::secs(180)).expect("somebody takes over");
+        let (_, at) =
+            play.run_until_elected(FAULT_START_TIME + Span::secs(180)).expect("a candidate acquires the Lease");
         let waited = at.since(FAULT_START_TIME + Span::secs(120)).as_secs_f64();
         assert!(waited <= 4.4 || (15.0..=23.8).contains(&waited), "{waited}");
         if waited <= 4.4 { soon += 1 } else { late += 1 }
@@ -236,7 +237,7 @@ fn a_restarted_leader_waits_for_its_own_old_lease_to_expire() {
     play.run_until_elected(FAULT_START_TIME);
     play.signal(MasterId(0), Signal::Kill);
     play.election.start_candidate(MasterId(0), KUBE_V1_20, &mut play.fake.ctx());
-    let (_, at) = play.run_until_elected(FAULT_START_TIME + Span::secs(60)).expect("it leads again");
+    let (_, at) = play.run_until_elected(FAULT_START_TIME + Span::secs(60)).expect("a leader is elected again");
     assert!(at >= FAULT_START_TIME + Span::secs(15), "{at}");
 }
 

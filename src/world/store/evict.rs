@@ -190,7 +190,7 @@ mod tests {
         let (mut store, pod) = store_with_pdbs(&[UnhealthyEviction::IfHealthyBudget], 1, true);
         store.evicts_as(&behaviour_of_minor(20));
         assert_eq!(evict(&mut store, pod), Ok(()));
-        assert_eq!(evict(&mut store, pod), Ok(()), "asked again, with nothing left in the budget");
+        assert_eq!(evict(&mut store, pod), Ok(()), "a repeated eviction succeeds with an exhausted PDB");
     }
 
     /// Source: kubernetes PR 94381. Before it, eviction ignored the pod's own readiness.

@@ -194,6 +194,6 @@ mod tests {
             (on(0, 11), log.changes_between(Revision(11), Revision(u64::MAX)).count()),
             (Some(MAX_CHANGE_LOG_ENTRIES), MAX_CHANGE_LOG_ENTRIES)
         );
-        assert_eq!((on(0, 10), on(1, 1), on(1, 0)), (None, Some(0), None), "a quiet node has missed nothing");
+        assert_eq!((on(0, 10), on(1, 1), on(1, 0)), (None, Some(0), None), "an unchanged node misses no entries");
     }
 }

@@ -354,7 +354,7 @@ mod tests {
         }
         let (before, pods) = (store.revision(), store.pods().ids().map(|pod| (pod, Endpoint::Ready)).collect());
         store.apply(&Change::Endpoints { app: AppId(0), pods }, Time::ZERO).unwrap();
-        assert!(store.touched(before, store.revision()).is_none(), "watchers list anew");
+        assert!(store.touched(before, store.revision()).is_none(), "watchers must relist");
         assert!(matches!(store.objects_in_last_write().next(), Some(ModifiedObject::Endpoint(_))));
     }
 }

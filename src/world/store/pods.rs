@@ -419,13 +419,13 @@ mod tests {
             }
         };
         write(&mut pods, MAX_RETAINED_OLD_VERSIONS - 2);
-        assert!(pods.at(gone, Revision(4)).is_some_and(|pod| !pod.gone), "somebody may still read it as it was");
+        assert!(pods.at(gone, Revision(4)).is_some_and(|pod| !pod.gone), "the old revision is still readable");
         write(&mut pods, 2);
         assert_eq!(create(&mut pods, 9_000_000), PodId(3));
-        assert_eq!(pods.slots.len(), 3, "the new pod stands where the first one did");
+        assert_eq!(pods.slots.len(), 3, "the new pod reuses the deleted pod's slot");
         let long_gone = pods.now(gone);
         assert!(long_gone.gone && !long_gone.is_live() && long_gone.node == Some(NodeId(3)));
-        assert_eq!(pods.endpoint(listed), Endpoint::Ready, "a pod that is gone and listed is not forgotten");
+        assert_eq!(pods.endpoint(listed), Endpoint::Ready, "a deleted pod with an endpoint is retained");
         assert!(!pods.now(PodId(3)).gone && pods.now(listed).gone);
     }
 
@@ -469,7 +469,7 @@ mod tests {
             for at in 1..=last {
                 apply_random_write(&mut pods, &mut told, at, crate::base::name::mix(seed ^ at));
             }
-            proptest::prop_assert!(pods.slots.len() < told.len(), "places are used again");
+            proptest::prop_assert!(pods.slots.len() < told.len(), "pod slots are reused");
             for (index, history) in told.iter().enumerate() {
                 let pod = PodId(index as u32);
                 for cursor in [last, last - 10, last - 1_000, last - MAX_RETAINED_OLD_VERSIONS as u64 / 2] {

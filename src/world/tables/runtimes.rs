@@ -59,7 +59,7 @@ mod tests {
         runtimes.set(one, at_secs(9));
         runtimes.set(other, at_secs(4));
         runtimes.set(one, at_secs(2));
-        assert!(runtimes.work(at_secs(3)), "the other's operation goes on");
-        assert!(!runtimes.work(at_secs(4)), "the first one's has ended with its machine");
+        assert!(runtimes.work(at_secs(3)), "the second runtime is still busy");
+        assert!(!runtimes.work(at_secs(4)), "the first runtime's work ended at power-off");
     }
 }

@@ -335,7 +335,7 @@ mod tests {
             while let Some(next) = stale.next_misrouting_start_or_end(now) {
                 (now, turns) = (next, turns + 1);
             }
-            assert!(turns <= 32, "{turns} at {all} a second");
+            assert!(turns <= 32, "{turns} steps at a rate of {all} per second");
         }
     }
 

@@ -8,7 +8,7 @@ use super::fixtures;
 fn the_json_parses_back_with_its_fields_in_order() {
     let outcome = fixtures::refuted_outcome();
     let text = render(&outcome);
-    let back: serde_json::Value = serde_json::from_str(&text).expect("it is JSON");
+    let back: serde_json::Value = serde_json::from_str(&text).expect("the output is JSON");
     assert_eq!(back["verdict"], "refuted");
     assert_eq!(back["requests"]["by_cause"]["refused"], 38);
     assert_eq!(back["upgrade"]["steps"][0]["unit"], "master-1");
@@ -25,7 +25,7 @@ fn etcd_of_a_managed_control_plane_and_nan_serialize_as_null() {
     let mut outcome = fixtures::passing_outcome();
     outcome.etcd = None;
     outcome.cost.extra_node_hours = f64::NAN;
-    let back: serde_json::Value = serde_json::from_str(&render(&outcome)).expect("it is JSON");
+    let back: serde_json::Value = serde_json::from_str(&render(&outcome)).expect("the output is JSON");
     assert!(back["etcd"].is_null() && back["cost"]["extra_node_hours"].is_null());
 }
 
@@ -35,6 +35,6 @@ fn control_characters_in_names_are_escaped_and_round_trip() {
     outcome.scenario.name = "\u{1b}[31m\"</script>\u{2028}\u{202e}".to_owned();
     let text = render(&outcome);
     assert!(!text.contains(['\u{1b}', '\u{2028}', '\u{202e}']));
-    let back: serde_json::Value = serde_json::from_str(&text).expect("it is JSON");
+    let back: serde_json::Value = serde_json::from_str(&text).expect("the output is JSON");
     assert_eq!(back["scenario"]["name"], outcome.scenario.name.as_str());
 }

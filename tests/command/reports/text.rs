@@ -39,7 +39,7 @@ fn the_verdict_and_the_next_step_fit_the_first_screen() {
         let page = render_plain(&outcome);
         let lines: Vec<&str> = page.lines().collect();
         let next = lines.iter().position(|line| *line == "NEXT").expect("there is a next step");
-        let end = next + lines[next..].iter().position(|line| line.is_empty()).expect("it ends");
+        let end = next + lines[next..].iter().position(|line| line.is_empty()).expect("the NEXT section ends");
         assert!(end <= 24, "{page}");
     }
 }

@@ -8,7 +8,10 @@ use super::fixtures::{self, sample_runs};
 fn rendering_a_run_twice_gives_identical_bytes() {
     for (name, outcome, trace) in sample_runs() {
         assert_eq!(svg(&outcome, &trace), svg(&outcome, &trace), "{name}");
-        assert!(png(&outcome, &trace).expect("it draws") == png(&outcome, &trace).expect("it draws"), "{name}");
+        assert!(
+            png(&outcome, &trace).expect("the chart renders") == png(&outcome, &trace).expect("the chart renders"),
+            "{name}"
+        );
     }
 }
 
@@ -19,7 +22,7 @@ fn markup_in_names_is_escaped_in_the_svg() {
     for label in trace.names.nodes.iter_mut().chain(trace.names.apps.iter_mut()) {
         *label = format!("</svg><b>\u{202e}{label}");
     }
-    let svg = svg(&outcome, &trace).expect("it draws");
+    let svg = svg(&outcome, &trace).expect("the chart renders");
     assert!(!svg.contains("<script") && !svg.contains("<b>") && !svg.contains(['\u{1b}', '\u{202e}']), "{svg}");
     assert_eq!(svg.matches("</svg>").count(), 1);
 }
@@ -30,7 +33,9 @@ fn write_sample_timelines() {
     let dir = crate::common::repository_root().join("target/look");
     std::fs::create_dir_all(&dir).expect("the folder can be made");
     for (name, outcome, trace) in sample_runs() {
-        std::fs::write(dir.join(format!("{name}.png")), png(&outcome, &trace).expect("it draws")).expect("written");
-        std::fs::write(dir.join(format!("{name}.svg")), svg(&outcome, &trace).expect("it draws")).expect("written");
+        std::fs::write(dir.join(format!("{name}.png")), png(&outcome, &trace).expect("the chart renders"))
+            .expect("written");
+        std::fs::write(dir.join(format!("{name}.svg")), svg(&outcome, &trace).expect("the chart renders"))
+            .expect("written");
     }
 }

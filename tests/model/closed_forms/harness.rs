@@ -51,7 +51,7 @@ impl ClusterHarness {
         let scenario = parse("closed-forms.toml", &text, &[]);
         let mut spec = Spec::clone(&scenario.spec);
         change(&mut spec);
-        ClusterHarness { world: World::begin(Arc::new(spec), seed).expect("there is room for one pod") }
+        ClusterHarness { world: World::begin(Arc::new(spec), seed).expect("the cluster has capacity for one pod") }
     }
 
     /// Schedules a timer for the test itself. When it fires, `next` returns its `number`.

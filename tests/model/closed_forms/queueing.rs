@@ -180,7 +180,7 @@ fn overload_and_timeout_fractions(timeout: Span, seed: u64) -> [Batches; 2] {
         while course.next(end).is_some() {}
         let ledger = &course.world.traffic().ledgers()[GroupId(0)];
         let now = (ledger.sent, ledger.lost_by(LossCause::Overload), ledger.abandoned);
-        assert_eq!(ledger.lost_in_all(), now.1, "nothing is lost otherwise");
+        assert_eq!(ledger.lost_in_all(), now.1, "overload is the only cause of loss");
         let sent = (now.0 - before.0) as f64;
         shares[0].add(index, (now.1 - before.1) as f64, sent);
         shares[1].add(index, (now.2 - before.2) as f64, sent);
@@ -212,6 +212,6 @@ fn the_formulas_agree_with_published_figures_and_with_each_other() {
     assert!((erlang_b() - 0.98 / 3.38).abs() < 1e-12);
     assert!((erlang_c() - 49.0 / 85.0).abs() < 1e-12);
     let at_once = timeout_probabilities(Span::nanos(1)).0;
-    assert!((at_once - erlang_b()).abs() < 1e-6, "no patience at all is Erlang B: {at_once}");
-    assert!(timeout_probabilities(Span::secs(10)).0 < 1e-9, "with endless patience nobody is lost");
+    assert!((at_once - erlang_b()).abs() < 1e-6, "a zero timeout matches Erlang B: {at_once}");
+    assert!(timeout_probabilities(Span::secs(10)).0 < 1e-9, "a very long timeout loses no requests");
 }

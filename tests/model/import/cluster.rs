@@ -87,7 +87,7 @@ fn control_plane_versions_and_flags_are_read_from_static_pods() {
         "control_plane.controllers.node_monitor_grace",
     ];
     assert_values(&found, "[cluster]", &keys, &["\"1.31.2\"", "\"3.5.15\"", "\"200ms\"", "\"10s\"", "\"20s\""]);
-    assert_eq!(found.apps, 1, "they are no apps");
+    assert_eq!(found.apps, 1, "control-plane static pods are not workloads");
 }
 
 #[test]
@@ -145,7 +145,7 @@ fn options_override_the_detected_target_version_and_strategy() {
     assert_values(&found, "[cluster]", &["version.to"], &["\"1.34.0\""]);
     assert_values(&found, "[strategy]", &["name", "hops"], &["\"gke-surge\"", "\"each-minor\""]);
     assert_values(&asked("v1.33.2", None), "[strategy]", &["hops"], &[""]);
-    let files = InputFiles::of_text("x.yaml", &deployment_yaml("", "")).expect("it is YAML");
+    let files = InputFiles::of_text("x.yaml", &deployment_yaml("", "")).expect("the YAML is valid");
     for options in [
         Options { to: Some("new".to_owned()), ..Options::default() },
         Options { strategy: Some("kosp".to_owned()), ..Options::default() },

@@ -132,7 +132,7 @@ fn a_manifest_truncated_anywhere_before_its_last_value_is_refused() {
 
 #[test]
 fn valid_pdb_without_a_selector_is_not_mistaken_for_a_truncated_one() {
-    let pdb = &BLOCKING_PDB_YAML[..BLOCKING_PDB_YAML.find("  selector").expect("it has a selector")];
+    let pdb = &BLOCKING_PDB_YAML[..BLOCKING_PDB_YAML.find("  selector").expect("the PDB has a selector")];
     assert_eq!(
         import_temp_folder_with(&[("web.yaml", WEB_DEPLOYMENT_YAML), ("pdb.yaml", pdb)]).map(|found| found.objects),
         Ok(2)
@@ -188,7 +188,7 @@ fn kustomize_patches_and_overlays_are_reported_as_unrendered() {
         .expect("a patch is not a duplicate");
     assert_eq!((unrendered_template_warning_count(&found), imported_web_replicas(&found).as_deref()), (1, Some("3")));
 
-    let truncated = &BLOCKING_PDB_YAML[..BLOCKING_PDB_YAML.find("    matchLabels").expect("it has a selector")];
+    let truncated = &BLOCKING_PDB_YAML[..BLOCKING_PDB_YAML.find("    matchLabels").expect("the PDB has a selector")];
     let files = [("kustomization.yaml", "namespace: a\nresources: [pdb.yaml]\n"), ("pdb.yaml", truncated)];
     assert!(import_temp_folder_with(&files).is_err_and(|error| error.contains("pdb.yaml:1: error[E0305]")));
 }

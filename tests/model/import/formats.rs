@@ -38,8 +38,11 @@ fn same_objects_in_any_format_and_order_give_the_same_scenario() {
     let folder = TestDir::new();
     folder.write("b.yaml", web);
     folder.write("web/a.yml", door);
-    let files = InputFiles::read(&[folder.path().to_owned()], &mut std::io::empty()).expect("they are YAML");
-    assert_eq!(scenario_tables_keys_and_values(&import(&files, &Options::default()).expect("they are objects")), want);
+    let files = InputFiles::read(&[folder.path().to_owned()], &mut std::io::empty()).expect("the files are YAML");
+    assert_eq!(
+        scenario_tables_keys_and_values(&import(&files, &Options::default()).expect("the import succeeds")),
+        want
+    );
 }
 
 #[test]
@@ -61,7 +64,7 @@ fn import_error_message(name: &str, text: &str) -> String {
         Ok(files) => files,
         Err(error) => return error.to_string(),
     };
-    import(&files, &Options::default()).expect_err("nothing can be made of it").to_string()
+    import(&files, &Options::default()).expect_err("the import fails").to_string()
 }
 
 #[test]
@@ -71,8 +74,9 @@ fn unrendered_input_is_reported_with_the_command_that_renders_it() {
     assert!(import_error_message("shop/kustomization.yaml", kustomization).contains("kubectl kustomize shop"));
     assert!(import_error_message("get.txt", "NAME  READY\nweb   3/3\n").contains("-o yaml"));
     let folder = TestDir::with_files(&[("Chart.yaml", "name: web\n")]);
-    let error =
-        InputFiles::read(&[folder.path().to_owned()], &mut std::io::empty()).expect_err("it is a chart").to_string();
+    let error = InputFiles::read(&[folder.path().to_owned()], &mut std::io::empty())
+        .expect_err("a Helm chart is rejected")
+        .to_string();
     assert!(error.contains("helm template"), "{error}");
 }
 
@@ -81,8 +85,9 @@ fn errors_give_the_location_but_never_quote_the_input() {
     let error = import_error_message("web.yaml", "apiVersion: v1\nkind: Secret\nstringData:\n\tpassword: hunter2\n");
     assert!(error.starts_with("web.yaml:4:") && error.contains("E0103") && !error.contains("hunter2"), "{error}");
     assert!(import_error_message("empty.yaml", "# nothing\n---\n").contains("no Kubernetes objects"));
-    let error =
-        InputFiles::read(&["none.yaml".into()], &mut std::io::empty()).expect_err("it is not there").to_string();
+    let error = InputFiles::read(&["none.yaml".into()], &mut std::io::empty())
+        .expect_err("the file does not exist")
+        .to_string();
     assert!(error.contains("none.yaml: error[E0101]"), "{error}");
 }
 

@@ -19,7 +19,7 @@ fn pre_stop_hook_is_read_from_the_container_with_the_target_port() {
     assert_eq!(
         pre_stop(format!("{{name: a, {PRE_STOP_SLEEP_YAML}}}, {{name: b, {short}}}")),
         "\"3s\"",
-        "in doubt, the shortest"
+        "the shortest preStop hook is used"
     );
 }
 

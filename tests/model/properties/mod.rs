@@ -61,7 +61,7 @@ fn assert_outcome_is_self_consistent(scenario: &Scenario, outcome: &Outcome) {
         },
         outcome,
     );
-    assert!(all.attempts >= all.sent - all.in_flight, "{} attempts of {}", all.attempts, all.sent);
+    assert!(all.attempts >= all.sent - all.in_flight, "{} attempts for {} requests", all.attempts, all.sent);
     for share in all.by_app.values().chain(all.by_client.values()) {
         assert_request_stats(share, outcome);
         assert_eq!(share.lost, share.by_cause.values().sum::<u64>());
@@ -171,7 +171,7 @@ proptest! {
         let scenario = parse_scenario(&plan.toml());
         let ran = try_run(&scenario, seed);
         prop_assume!(ran.is_some());
-        let Some(FinishedRun { outcome, trace: Some(trace) }) = ran else { unreachable!("the history was asked for") };
+        let Some(FinishedRun { outcome, trace: Some(trace) }) = ran else { unreachable!("a trace was requested") };
         assert_outcome_is_self_consistent(&scenario, &outcome);
         assert_verdict_matches_violations(&outcome);
         assert_steps_well_formed(&outcome);

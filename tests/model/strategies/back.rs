@@ -42,16 +42,20 @@ fn blue_green_rolls_back_during_drain_or_soak_without_new_nodes() {
             assert!(blocker.contains("rolled back"), "{name} {when}: {blocker}");
             let uncordoned = |fact: Fact| matches!(fact, Fact::NodeCordoned { unschedulable: false, .. });
             let undone = trace.records.iter().rposition(|record| uncordoned(record.fact));
-            let undone = undone.unwrap_or_else(|| panic!("{name} {when} uncordons blue"));
+            let undone = undone.unwrap_or_else(|| panic!("{name} {when}: the blue pool is never uncordoned"));
             let launched = |fact: Fact| matches!(fact, Fact::MachineLaunched { .. });
             let after = trace.records[undone..].iter().filter(|record| launched(record.fact)).count();
-            assert_eq!(after, 0, "{name} {when} needs no machine");
+            assert_eq!(after, 0, "{name} {when}: the rollback launches no instance");
             // After the rollback, all pods must be on the old (blue) workers, nodes 3 to 5. Nodes 0 to 2 and 8 to 10
             // are the control plane, 6 and 7 the clients, and from 11 the new (green) workers.
             let hosts = final_pod_nodes(&trace);
             assert!(!hosts.is_empty() && hosts.iter().all(|node| (3..6).contains(&node.0)), "{name} {when}: {hosts:?}");
             let gone = |fact: Fact| matches!(fact, Fact::MachineStopping { node } if node.0 >= 11);
-            assert_eq!(trace.records.iter().filter(|record| gone(record.fact)).count(), 3, "{name} {when}: green goes");
+            assert_eq!(
+                trace.records.iter().filter(|record| gone(record.fact)).count(),
+                3,
+                "{name} {when}: the green pool is removed"
+            );
         }
     }
 }

@@ -12,15 +12,16 @@ fn same_seed_gives_the_same_trace_with_every_strategy() {
         let (one, other) = (finished(&scenario, 7, true), finished(&scenario, 7, true));
         assert_eq!(one.outcome.digest, other.outcome.digest, "{name}");
         assert_eq!(one.trace.map(|trace| trace.records), other.trace.map(|trace| trace.records), "{name}");
-        assert_eq!(run(&scenario, 7).digest, one.outcome.digest, "{name}: kept or not");
+        assert_eq!(run(&scenario, 7).digest, one.outcome.digest, "{name}: tracing must not change the digest");
     }
 }
 
 /// Runs `scenarios/own-plan.toml` with the polling interval `interval_setting`, and returns when its last control-plane
 /// health check passes, in seconds.
 fn last_health_check_end_secs(interval_setting: &str, start: &str) -> f64 {
-    let text =
-        std::fs::read_to_string(path("own-plan")).expect("it is shipped").replace("every = \"15s\"", interval_setting);
+    let text = std::fs::read_to_string(path("own-plan"))
+        .expect("the built-in scenario exists")
+        .replace("every = \"15s\"", interval_setting);
     let own = &[format!("strategy.start=\"{start}\"")];
     let scenario = scenario::parse("own-plan.toml", &text, own, None).unwrap_or_else(|refused| panic!("{refused}"));
     let outcome = run(&scenario, 1);

@@ -24,15 +24,15 @@ fn kops_abandons_a_blocked_group_after_15_minutes_and_starts_the_next() {
     let outcome = run(&load_with_strategy("stuck-pdb", "kops", &[pools]), 1);
     assert_eq!(outcome.upgrade.result, UpgradeResult::Failed, "{:?}", outcome.upgrade.blocker);
     let drained = phase_seconds(&outcome, "a-1", "draining");
-    assert!((900.0..=905.1).contains(&drained), "fifteen minutes and at most one sleep: {drained}");
+    assert!((900.0..=905.1).contains(&drained), "the drain takes 15 minutes plus at most one retry: {drained}");
     let begins = |unit: &str| {
         let step = outcome.upgrade.steps.iter().find(|step| step.unit == unit);
-        step.unwrap_or_else(|| panic!("{unit} has its turn: {:?}", outcome.upgrade.steps)).start_s
+        step.unwrap_or_else(|| panic!("{unit} has no step: {:?}", outcome.upgrade.steps)).start_s
     };
-    assert!(begins("b-1") > begins("a-1") + 900.0, "the next group is started after it");
-    assert_eq!(outcome.requests.lost, 0, "the node stays cordoned and alive");
+    assert!(begins("b-1") > begins("a-1") + 900.0, "the next group starts after the drain times out");
+    assert_eq!(outcome.requests.lost, 0, "the node stays cordoned and running");
     let ignored = run(&load_with_strategy("stuck-pdb", "kops", &["strategy.fail_on_drain_error=false"]), 1);
-    assert_eq!(ignored.upgrade.result, UpgradeResult::Completed, "the machine goes all the same");
+    assert_eq!(ignored.upgrade.result, UpgradeResult::Completed, "the instance is replaced anyway");
 }
 
 #[test]
@@ -122,7 +122,11 @@ fn blocked_drain_ends_with_each_tools_documented_result_and_timeout() {
             None => {
                 let blocker = outcome.upgrade.blocker.as_deref().unwrap_or_default();
                 assert!(blocker.contains("PodDisruptionBudget web blocks eviction"), "{name}: {blocker}");
-                assert!(outcome.events < 3_000, "{name}: a plan that is blocked makes no events: {}", outcome.events);
+                assert!(
+                    outcome.events < 3_000,
+                    "{name}: a blocked upgrade should be idle, got {} events",
+                    outcome.events
+                );
             }
         }
     }

@@ -153,7 +153,7 @@ fn single_replica_has_an_outage_and_a_long_prestop_hook_prevents_loss() {
 
 #[test]
 fn custom_plan_passes_and_invalid_edits_of_it_are_rejected() {
-    let text = std::fs::read_to_string(path("own-plan")).expect("it is shipped");
+    let text = std::fs::read_to_string(path("own-plan")).expect("the built-in scenario exists");
     let scenario = parse("own-plan.toml", &text, &[]);
     for seed in 1..=10 {
         let outcome = run(&scenario, seed);
@@ -174,7 +174,7 @@ fn custom_plan_passes_and_invalid_edits_of_it_are_rejected() {
     ] {
         assert!(text.contains(right), "{right}");
         let refused = scenario::parse("own-plan.toml", &text.replacen(right, wrong, 1), &[], None);
-        let refused = refused.err().unwrap_or_else(|| panic!("{wrong} is a mistake")).to_string();
+        let refused = refused.err().unwrap_or_else(|| panic!("{wrong} should be rejected")).to_string();
         assert!(refused.contains(said), "{wrong}: {refused}");
     }
 }

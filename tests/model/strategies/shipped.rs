@@ -28,18 +28,18 @@ fn scenarios_dir() -> PathBuf {
 }
 
 fn scenario_names() -> Vec<String> {
-    let files = std::fs::read_dir(scenarios_dir()).expect("the folder is there").flatten();
+    let files = std::fs::read_dir(scenarios_dir()).expect("the folder is readable").flatten();
     let mut names: Vec<String> = files.filter_map(|file| Some(file.path().file_stem()?.to_str()?.to_owned())).collect();
     names.sort();
     names
 }
 
 fn expected_result_from_header_comment(name: &str) -> ExpectedResult {
-    let text = std::fs::read_to_string(scenarios_dir().join(format!("{name}.toml"))).expect("it is there");
+    let text = std::fs::read_to_string(scenarios_dir().join(format!("{name}.toml"))).expect("the scenario is readable");
     let comment: Vec<&str> = text.lines().take_while(|line| line.starts_with('#')).collect();
     let comment = comment.iter().map(|line| line.trim_start_matches(['#', ' '])).collect::<Vec<_>>().join(" ");
-    let (_, claim) = comment.split_once("Expected: ").unwrap_or_else(|| panic!("{name} expects something"));
-    let (claim, _) = claim.split_once("Sources:").unwrap_or_else(|| panic!("{name} has sources"));
+    let (_, claim) = comment.split_once("Expected: ").unwrap_or_else(|| panic!("{name} has no `Expected:` comment"));
+    let (claim, _) = claim.split_once("Sources:").unwrap_or_else(|| panic!("{name} has no `Sources:` comment"));
     let said = claim.split('"').skip(1).step_by(2).map(str::to_owned).collect();
     let listed = claim.strip_prefix("refuted (").and_then(|rest| rest.split_once(')')).map_or("", |(laws, _)| laws);
     let laws = listed.split(", ").filter(|law| !law.is_empty()).map(str::to_owned).collect();
@@ -74,7 +74,7 @@ fn every_scenario_of_a_strategy_ends_as_its_comment_says() {
         let scenario = load(&format!("strategies/{name}"), &[]);
         assert!(
             name.starts_with(&strategy_file_name_prefix(scenario.strategy.name())),
-            "{name} is about {}",
+            "{name} should be named after its strategy, {}",
             scenario.strategy.name()
         );
         for seed in 1..=2 {

@@ -211,7 +211,8 @@ fn etcd_leader_and_api_table_cells(trace: &Trace) -> (&'static str, &'static str
 /// Returns the strategy's cell in the rollback column: whether the tool rolls back by itself, or the user can.
 fn rollback_support_table_cell(name: &str) -> &'static str {
     let has = |key: &str| {
-        let strategy = CATALOG.iter().find(|strategy| strategy.entry.name == name).expect("it is listed");
+        let strategy =
+            CATALOG.iter().find(|strategy| strategy.entry.name == name).expect("the strategy is in the catalog");
         strategy.entry.settings.iter().any(|setting| setting.key == key)
     };
     let rolled_back =
@@ -230,7 +231,8 @@ fn rollback_support_table_cell(name: &str) -> &'static str {
 fn measure_strategy(name: &'static str) -> StrategyRow {
     let scenario: Scenario = load_with_strategy("book-ch18", name, &[]);
     let run_of_the_book = finished(&scenario, 1, true);
-    let (trace, outcome): (Trace, Outcome) = (run_of_the_book.trace.expect("it was kept"), run_of_the_book.outcome);
+    let (trace, outcome): (Trace, Outcome) =
+        (run_of_the_book.trace.expect("a trace was requested"), run_of_the_book.outcome);
     let (out, mut order) = drain_concurrency_and_order(&trace);
     let other = |seed| drain_concurrency_and_order(&trace_of(&scenario, seed)).1;
     if (2..=4).any(|seed| other(seed) != order) {
@@ -297,11 +299,11 @@ fn strategy_differences_page_is_up_to_date() {
     let tools = strategy_names().filter(|name| !["none", "by-hand", "kubectl-drain"].contains(name));
     let rows: Vec<StrategyRow> = tools.map(measure_strategy).collect();
     let page = render_strategy_comparison_page(&rows);
-    assert!(page.lines().all(|line| line.chars().count() <= 80), "it fits a terminal:\n{page}");
+    assert!(page.lines().all(|line| line.chars().count() <= 80), "the page fits in 80 columns:\n{page}");
     let path = crate::common::repository_root().join("src/strategy/differences.md");
     if std::env::var_os("BLESS").is_some() {
         std::fs::write(&path, &page).expect("the page can be written");
     }
     let kept = std::fs::read_to_string(&path).unwrap_or_default().replace("\r\n", "\n");
-    assert!(page == kept, "src/strategy/differences.md is not what the runs show; look, then BLESS=1:\n{page}");
+    assert!(page == kept, "src/strategy/differences.md is out of date; review, then run with BLESS=1:\n{page}");
 }

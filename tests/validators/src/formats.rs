@@ -15,15 +15,15 @@ fn report_file(format: &str, file: &str) -> String {
 #[test]
 fn sarif_has_a_result_for_each_finding_at_its_workload() {
     let text = report_file("sarif", "result.sarif");
-    let read: serde_sarif::sarif::Sarif = serde_json::from_str(&text).expect("it is SARIF 2.1.0");
+    let read: serde_sarif::sarif::Sarif = serde_json::from_str(&text).expect("the output is SARIF 2.1.0");
     let run = &read.runs[0];
-    let results = run.results.as_ref().expect("there are some");
+    let results = run.results.as_ref().expect("the SARIF run has results");
     let rules: Vec<&str> = results.iter().filter_map(|result| result.rule_id.as_deref()).collect();
     assert_eq!(rules, ["no-loss"]);
-    let known = run.tool.driver.rules.as_ref().expect("laws are rules");
+    let known = run.tool.driver.rules.as_ref().expect("the SARIF run lists rules");
     assert!(rules.iter().all(|rule| known.iter().any(|known| known.id == *rule)));
     assert!(known.iter().all(|rule| rule.full_description.is_some() && rule.help.is_some()));
-    let result = &serde_json::from_str::<serde_json::Value>(&text).expect("it is JSON")["runs"][0]["results"][0];
+    let result = &serde_json::from_str::<serde_json::Value>(&text).expect("the output is JSON")["runs"][0]["results"][0];
     let place = &result["locations"][0]["physicalLocation"];
     let line = include_str!("../../../scenarios/no-prestop.toml").lines().position(|line| line == "[app.web]");
     assert_eq!(place["region"]["startLine"], line.expect("the scenario has the workload") + 1);
@@ -37,7 +37,7 @@ fn openmetrics_output_parses_and_matches_the_run() {
     let text = report_file("openmetrics", "metrics.txt");
     assert!(text.ends_with("\n# EOF\n"));
     let lines = text.lines().map(|line| Ok(line.to_owned()));
-    let read = prometheus_parse::Scrape::parse(lines).expect("it is metrics text");
+    let read = prometheus_parse::Scrape::parse(lines).expect("the output is Prometheus text");
     let outcome = shipped_run_result("no-prestop", &[]);
     let value = |sample: &prometheus_parse::Sample| match sample.value {
         prometheus_parse::Value::Counter(value)

@@ -10,7 +10,7 @@ fn result_schema_json() -> Json {
 
 #[test]
 fn run_results_conform_to_the_schema() {
-    let schema = jsonschema::validator_for(&result_schema_json()).expect("it is a JSON Schema");
+    let schema = jsonschema::validator_for(&result_schema_json()).expect("the JSON Schema is valid");
     let hidden = ["strategy={ name = \"gke-surge\" }"];
     let refuted = ["app.web.pre_stop=\"0s\"", "app.web.on_sigterm=\"exit\""];
     let runs =
@@ -25,7 +25,7 @@ fn run_results_conform_to_the_schema() {
 
 #[test]
 fn schema_rejects_missing_keys_and_invalid_values() {
-    let schema = jsonschema::validator_for(&result_schema_json()).expect("it is a JSON Schema");
+    let schema = jsonschema::validator_for(&result_schema_json()).expect("the JSON Schema is valid");
     let sound = shipped_run_result("book-ch18", &[]);
     for key in sound.as_object().expect("an object").keys() {
         let mut without_key = sound.clone();

@@ -20,7 +20,7 @@ fn is_accepted_by_parser(text: &str) -> bool {
 
 #[test]
 fn schema_errors_name_the_wrong_key_in_tagged_tables() {
-    let schema = jsonschema::validator_for(&scenario_schema_json()).expect("it is a JSON Schema");
+    let schema = jsonschema::validator_for(&scenario_schema_json()).expect("the JSON Schema is valid");
     let told = |table: &str| -> Vec<String> {
         let text = format!("schema = 1\ncluster.version = {{ from = '1.14.10', to = '1.15.7' }}\n{table}");
         schema.iter_errors(&toml_to_json(&text)).map(|error| format!("{}: {error}", error.instance_path())).collect()
@@ -50,14 +50,14 @@ fn schema_errors_name_the_wrong_key_in_tagged_tables() {
         let told = told(table);
         assert!(told.iter().any(|one| one.starts_with(&format!("{place}: ")) && one.contains(wrong)), "{told:?}");
     }
-    assert_eq!(told("strategy = { name = 'kops', max_surgee = 1 }").len(), 1, "and nothing else is said");
+    assert_eq!(told("strategy = { name = 'kops', max_surgee = 1 }").len(), 1, "exactly one error is reported");
     let daemon = format!("{strategy}app.web = {{ kind = 'DaemonSet', rollout.max_unavailable = 1 }}");
     assert_eq!(told(&daemon), Vec::<String>::new());
 }
 
 #[test]
 fn schema_accepts_the_same_versions_as_the_parser() {
-    let schema = jsonschema::validator_for(&scenario_schema_json()).expect("it is a JSON Schema");
+    let schema = jsonschema::validator_for(&scenario_schema_json()).expect("the JSON Schema is valid");
     for to in ["1.15.7", "1.15", "v1.15.7", "1.15.7-eks-113cf36", "v1.15.7+k3s1", "1", "1.15.x", "latest", ""] {
         let text = format!("schema = 1\ncluster.version = {{ from = '1.14.10', to = '{to}' }}\nstrategy.name = 'kops'");
         assert_eq!(schema.is_valid(&toml_to_json(&text)), is_accepted_by_parser(&text), "{to}");

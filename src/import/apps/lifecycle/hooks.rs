@@ -212,7 +212,7 @@ mod tests {
     use crate::import::syntax::yaml::parse_documents;
 
     fn parse_hook(text: &str) -> YamlNode {
-        parse_documents(text, 1, &mut Vec::new()).expect("it is YAML").remove(0)
+        parse_documents(text, 1, &mut Vec::new()).expect("the YAML is valid").remove(0)
     }
 
     fn analyze_hook(text: &str) -> PreStopEffect {

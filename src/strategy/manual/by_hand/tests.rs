@@ -84,6 +84,6 @@ fn the_first_command_that_fails_ends_the_script() {
     let mut harness = restart_script_harness("half = \"workers\"\ndrain_timeout = \"8s\"");
     harness.add_ready_pod_on_node("workers-1");
     harness.run_until(time_at_secs(1_000));
-    assert!(harness.upgrade_result().expect_err("a spent budget").contains("global timeout reached"));
+    assert!(harness.upgrade_result().expect_err("the PDB blocks the drain").contains("global timeout reached"));
     assert_eq!(harness.count_logged("order stop Kubelet of workers-1"), 0);
 }

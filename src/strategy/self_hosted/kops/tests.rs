@@ -67,7 +67,7 @@ fn a_drain_timeout_fails_its_group_and_the_next_group_starts() {
     let node = harness.node_id_by_name("clients-1");
     assert!(harness.store.nodes().now(node).unschedulable && harness.instances[node].running);
     assert!(harness.expect_logged_at("order terminate workers-1") > ended);
-    let why = harness.upgrade_result().expect_err("a group failed");
+    let why = harness.upgrade_result().expect_err("an instance group fails");
     assert!(why.starts_with("instance group clients: failed to drain node clients-1"), "{why}");
 }
 
@@ -132,7 +132,7 @@ fn a_control_plane_group_error_stops_current_kops_but_not_kops_2018() {
         let mut harness = kops_harness(Harness::with_two_pdbs(cluster_spec(3, 0)), preset, "");
         harness.add_ready_pod_on_node("master-1");
         harness.run_until(time_at_hours(2));
-        let why = harness.upgrade_result().expect_err("a group failed");
+        let why = harness.upgrade_result().expect_err("an instance group fails");
         assert!(why.contains("instance group master-1: failed to drain node master-1"), "{why}");
         assert_eq!(harness.count_logged("order terminate master-1"), 0);
         assert_eq!(harness.count_logged("order terminate master-2"), touched, "{preset}");

@@ -136,7 +136,7 @@ mod tests {
             let brief = requests.add(pending.clone());
             requests.remove(brief);
         }
-        assert!(requests.recent_indexes.is_empty(), "one that stays holds no room for those after it");
+        assert!(requests.recent_indexes.is_empty(), "a long-running request does not retain later requests' indexes");
         let later: Vec<RequestId> = (0..3).map(|_| requests.add(pending.clone())).collect();
         assert_eq!(requests.ids_matching(|_| true), [vec![second], later].concat());
         assert_ne!(first, second);

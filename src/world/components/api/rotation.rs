@@ -133,7 +133,7 @@ mod tests {
             rotation.pick_target(&spec, &[], || ctx.draw(Purpose::ServerPick, Name::new("x"), 0))
         };
         let picks: Vec<Option<MasterId>> = (0..6).map(|_| pick(&mut rotation)).collect();
-        assert_eq!(picks[..3], picks[3..], "in turn");
+        assert_eq!(picks[..3], picks[3..], "servers are picked round-robin");
         assert!((0..3).all(|master| picks[..3].contains(&Some(MasterId(master)))), "{picks:?}");
         rotation.backends[MasterId(1)].in_rotation = false;
         let picks: Vec<Option<MasterId>> = (0..4).map(|_| pick(&mut rotation)).collect();

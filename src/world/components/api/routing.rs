@@ -79,7 +79,7 @@ mod tests {
         let mut spec = small_spec();
         let balancer = &mut spec.control_plane.load_balancer;
         (balancer.next_tries, balancer.connect_timeout) = (retry_count, connect_timeout);
-        let mut world = World::begin(Arc::new(spec), 1).expect("it fits");
+        let mut world = World::begin(Arc::new(spec), 1).expect("the cluster has capacity");
         let dead_node = world.machine_of(MasterId(1));
         world.net.host_mut(dead_node).powered = false;
         let mut api = world.api.clone();
@@ -92,13 +92,13 @@ mod tests {
         let outcomes = dial_with_one_node_off(1, Span::secs(4));
         assert!(outcomes.iter().all(|outcomes| matches!(outcomes, Ok((MasterId(0 | 2), _)))), "{outcomes:?}");
         let prompt = outcomes.iter().filter(|outcomes| matches!(outcomes, Ok((_, Span::ZERO)))).count();
-        assert!((1..40).contains(&prompt), "some met the silent one first: {outcomes:?}");
+        assert!((1..40).contains(&prompt), "some clients try the unresponsive server first: {outcomes:?}");
     }
 
     #[test]
     fn without_load_balancer_retries_connections_to_a_dead_server_time_out() {
         let outcomes = dial_with_one_node_off(0, Span::secs(4));
         let lost = outcomes.iter().filter(|outcomes| **outcomes == Err((ApiError::Timeout, API_DIAL_TIMEOUT))).count();
-        assert!((4..25).contains(&lost), "about a third of 40: {lost}");
+        assert!((4..25).contains(&lost), "about a third of 40 dials time out, got {lost}");
     }
 }

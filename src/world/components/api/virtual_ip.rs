@@ -72,19 +72,19 @@ mod tests {
         let balancer = &mut spec.control_plane.load_balancer;
         balancer.balance = BalancingPolicy::Held { preferred: prefer_first };
         balancer.lease = Dist::Fixed(Span::secs(50));
-        World::begin(Arc::new(spec), 1).expect("it fits")
+        World::begin(Arc::new(spec), 1).expect("the cluster has capacity")
     }
 
     #[test]
     fn the_virtual_ip_fails_over_to_the_next_control_plane_node() {
         let mut api = world_with_virtual_ip(false).api;
-        let holder = api.load_balancer.virtual_ip_holder(false).expect("somebody has it");
+        let holder = api.load_balancer.virtual_ip_holder(false).expect("a node holds the virtual IP");
         api.load_balancer.backends[holder].in_rotation = false;
-        let next = api.load_balancer.virtual_ip_holder(false).expect("another has it");
+        let next = api.load_balancer.virtual_ip_holder(false).expect("another node takes the virtual IP");
         assert_ne!(next, holder);
         (api.load_balancer.last_picked_server, api.load_balancer.backends[holder].in_rotation) = (Some(next), true);
-        assert_eq!(api.load_balancer.virtual_ip_holder(false), Some(next), "it keeps it");
-        assert_eq!(api.load_balancer.virtual_ip_holder(true), Some(MasterId(0)), "the first takes it back");
+        assert_eq!(api.load_balancer.virtual_ip_holder(false), Some(next), "the new holder keeps the virtual IP");
+        assert_eq!(api.load_balancer.virtual_ip_holder(true), Some(MasterId(0)), "the first node reclaims the VIP");
     }
 
     #[test]

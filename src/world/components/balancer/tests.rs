@@ -77,7 +77,7 @@ impl LoadBalancerHarness {
     fn run_until_active(&mut self, node: NodeId) -> Option<f64> {
         while let Some(popped) = self.fake.effects.queue.pop() {
             self.fake.now = popped.at;
-            let Event::Balancer(event) = popped.event else { panic!("only load balancers are in this scene") };
+            let Event::Balancer(event) = popped.event else { panic!("expected a load balancer event") };
             self.balancers.step(event, &mut self.fake.ctx());
             if self.balancers.used(TEST_WORKLOAD_ID).contains(&LbTarget::Node(node)) {
                 return Some(self.fake.now.since(Time::ZERO).as_secs_f64());
@@ -101,7 +101,7 @@ fn a_node_enters_service_after_its_health_checks_once_it_has_a_ready_pod() {
     scene.add_pod(NodeId(1));
     scene.sync_proxy_rules(NodeId(1));
     let at = scene.run_until_active(NodeId(1)).expect("the node enters service");
-    assert!((10.0..=20.0).contains(&at), "two checks, 10 s apart: {at}");
+    assert!((10.0..=20.0).contains(&at), "two health checks 10 s apart activate the node, got {at}");
 }
 
 // Source: AWS Network Load Balancers user guide, health checks: with no healthy target, the load balancer fails open.

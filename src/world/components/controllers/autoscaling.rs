@@ -228,7 +228,7 @@ mod tests {
     #[test]
     fn the_hpa_counts_unready_pods_as_idle_when_scaling_up() {
         let target = Rate::per_sec(50).micros();
-        assert_eq!(hpa_observed_load(200, 2, 2).desired_replicas(4, target), 4, "two more are on their way");
+        assert_eq!(hpa_observed_load(200, 2, 2).desired_replicas(4, target), 4, "two pods are still starting");
         assert_eq!(hpa_observed_load(400, 2, 2).desired_replicas(4, target), 8);
     }
 
@@ -242,7 +242,7 @@ mod tests {
         assert_eq!(
             scaler.stabilize_recommendation(2, at(345)),
             (4, Some(at(630))),
-            "the four of 330 s is the newest before"
+            "the window starts at the last recommendation of 4, at 330 s"
         );
         assert_eq!(scaler.stabilize_recommendation(2, at(630)), (2, None));
     }

@@ -205,7 +205,7 @@ fn an_evicted_pod_is_replaced_loses_its_endpoint_and_the_pdb_recovers() {
     let budget = harness.fake.store.budgets().now(BudgetId(0));
     assert_eq!((budget.allowed, budget.disrupted.len()), (1, 0));
     harness.run_until(1000);
-    assert!(harness.fake.effects.queue.is_empty(), "quiet again");
+    assert!(harness.fake.effects.queue.is_empty(), "no events are pending");
 }
 
 #[test]
@@ -277,7 +277,7 @@ fn simulating_every_node_health_check_gives_the_same_detection_time() {
     for seed in 0..20 {
         let run = |eager: bool| {
             let mut harness = Harness::new(spec_with_replicas(6), 4, 2, seed);
-            let manager = harness.controllers.managers[MasterId(0)].as_deref_mut().expect("it leads");
+            let manager = harness.controllers.managers[MasterId(0)].as_deref_mut().expect("a leader exists");
             manager.nodes.runs_every_check = eager;
             if eager {
                 manager.schedule_node_health_check(&harness.controllers.instances, &mut harness.fake.ctx());
@@ -288,7 +288,9 @@ fn simulating_every_node_health_check_gives_the_same_detection_time() {
             harness.stop_heartbeats(NodeId(2));
             harness.run_until(130);
             harness.fake.node_heartbeats.set(NodeId(1), true, harness.fake.now);
-            harness.write(Change::NodeStatus { node: NodeId(1), ready: NodeReady::True }).expect("it is back");
+            harness
+                .write(Change::NodeStatus { node: NodeId(1), ready: NodeReady::True })
+                .expect("the node becomes Ready");
             harness.run_until(400);
             harness.writes
         };
@@ -321,7 +323,7 @@ fn a_node_that_comes_back_loses_its_taints_and_keeps_its_pods() {
     harness.stop_heartbeats(NodeId(1));
     harness.run_until(200);
     harness.fake.node_heartbeats.set(NodeId(1), true, harness.fake.now);
-    harness.write(Change::NodeStatus { node: NodeId(1), ready: NodeReady::True }).expect("it is back");
+    harness.write(Change::NodeStatus { node: NodeId(1), ready: NodeReady::True }).expect("the node becomes Ready");
     harness.run_until(1000);
     let node = harness.node(1);
     assert!(!node.no_schedule && node.no_execute.is_none());
@@ -374,7 +376,7 @@ fn controllers_do_nothing_until_a_new_leader_takes_over() {
     let pod = harness.first_workload_pods()[0];
     assert_eq!(harness.write(Change::Evict { pod, grace: None }), Ok(()));
     harness.run_until(112);
-    assert_eq!(harness.endpoint(pod), Endpoint::Ready, "the endpoint of a pod that is being deleted");
+    assert_eq!(harness.endpoint(pod), Endpoint::Ready, "the endpoint stays Ready without a leader");
     assert_eq!(harness.first_workload_pods().len(), 6);
     harness.run_until(130);
     assert_eq!(harness.controllers.leader(), Some(MasterId(1)));
@@ -382,9 +384,9 @@ fn controllers_do_nothing_until_a_new_leader_takes_over() {
     assert_eq!(harness.first_workload_pods().len(), 7);
     let first = harness.write_times(|change| !matches!(change, Change::Lease { .. }))[0];
     let taken = harness.write_times(|change| matches!(change, Change::Lease { .. }))[0];
-    assert!(first.since(taken) >= Span::secs(2), "caches first: {taken} {first}");
+    assert!(first.since(taken) >= Span::secs(2), "caches sync first: Lease at {taken}, write at {first}");
     harness.run_until(2000);
-    assert!(harness.fake.effects.queue.is_empty(), "quiet again");
+    assert!(harness.fake.effects.queue.is_empty(), "no events are pending");
 }
 
 #[test]
@@ -406,7 +408,7 @@ fn a_rollout_replaces_every_pod_and_respects_max_unavailable() {
         harness.run_until(10);
         let before = harness.first_workload_pods();
         let (surge, unavailable) = (replicas.div_ceil(4) as usize, replicas as usize / 4);
-        harness.write(Change::NewTemplate { app: AppId(0) }).expect("a new template");
+        harness.write(Change::NewTemplate { app: AppId(0) }).expect("the template is updated");
         harness.run_until(100);
         let after = harness.first_workload_pods();
         assert_eq!(after.len(), before.len());
@@ -415,7 +417,7 @@ fn a_rollout_replaces_every_pod_and_respects_max_unavailable() {
         assert!(after.iter().all(|pod| !before.contains(pod)));
         assert!(after.iter().all(|pod| harness.endpoint(*pod) == Endpoint::Ready));
         harness.run_until(800);
-        assert!(harness.fake.effects.queue.is_empty(), "quiet again, the progress deadline behind it");
+        assert!(harness.fake.effects.queue.is_empty(), "no events are pending after the progress deadline");
     }
 }
 
@@ -431,7 +433,7 @@ fn failed_writes_are_retried_with_backoff_until_the_api_recovers() {
     }
     harness.run_until(12);
     let tries = harness.write_times(|change| matches!(change, Change::CreatePod { .. }));
-    assert!((8..=11).contains(&tries.len()), "5 ms doubled for two seconds: {}", tries.len());
+    assert!((8..=11).contains(&tries.len()), "exponential backoff from 5 ms for 2 s, got {} tries", tries.len());
     harness.injected_write_error = None;
     harness.writes.clear();
     harness.run_until(30);
@@ -445,7 +447,7 @@ fn min_ready_seconds_slow_a_rollout_down() {
     slow.apps.iter_mut().for_each(|app| app.rollout.min_ready = Span::secs(10));
     let mut harness = Harness::new(slow, 3, 1, 2);
     harness.run_until(100);
-    harness.write(Change::NewTemplate { app: AppId(0) }).expect("a new template");
+    harness.write(Change::NewTemplate { app: AppId(0) }).expect("the template is updated");
     harness.run_until(115);
     assert!(harness.fake.store.sets().now(SetId(0)).replicas > 0);
     harness.run_until(140);
@@ -470,7 +472,7 @@ fn a_node_that_recovers_before_it_is_marked_unknown_is_not_tainted() {
     assert!(harness.fake.effects.queue.is_empty());
     harness.stop_heartbeats(NodeId(1));
     harness.run_until(1100);
-    assert_eq!(harness.node(1).ready, NodeReady::Unknown, "the next silence is found");
+    assert_eq!(harness.node(1).ready, NodeReady::Unknown, "the next missed heartbeats are detected");
 }
 
 /// A status write based on an outdated PodDisruptionBudget fails with a conflict and is retried (`disruption.go`).

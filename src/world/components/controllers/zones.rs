@@ -151,7 +151,7 @@ mod tests {
         zone.set_state_and_rate(ZoneState::PartialDisruption, 50, now);
         assert_eq!(zone.next_eviction_at(now), None);
         zone.set_state_and_rate(ZoneState::Normal, 50, now);
-        assert_eq!(zone.next_eviction_at(now), Some(now + Span::secs(10)), "a bucket that was waited for starts empty");
+        assert_eq!(zone.next_eviction_at(now), Some(now + Span::secs(10)), "the token bucket starts empty");
         let mut large = ZoneEvictions::new();
         large.queue.extend([NodeId(0), NodeId(1)]);
         large.set_state_and_rate(ZoneState::PartialDisruption, 51, now);

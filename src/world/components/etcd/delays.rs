@@ -244,7 +244,7 @@ mod tests {
         };
         let (idle, busy) = (Span::millis(3), Span::millis(80));
         assert_eq!(fsyncs(Some(fixed_ms(80))), [busy, busy, idle, idle]);
-        assert_eq!(fsyncs(None), [idle; 4], "disks of their own");
+        assert_eq!(fsyncs(None), [idle; 4], "dedicated disks are unaffected by load");
     }
 
     #[test]

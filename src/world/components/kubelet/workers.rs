@@ -199,7 +199,7 @@ mod tests {
             worker.restarts = 1;
         }
         workers.compact_if_idle(TEST_POD_ID, app, now);
-        assert_eq!(workers.get(TEST_POD_ID).map(|worker| worker.restarts), Some(1), "what is not kept does not rest");
+        assert_eq!(workers.get(TEST_POD_ID).map(|worker| worker.restarts), Some(1), "compaction keeps restarts");
         workers.remove(TEST_POD_ID);
         assert!(workers.get(TEST_POD_ID).is_none());
     }

@@ -112,7 +112,7 @@ fn default_topology_spread_distributes_pods_over_nodes() {
 #[test]
 fn pod_affinity_puts_all_pods_on_the_first_pods_node() {
     let mut harness = Harness::new(spec_with_spread(Spread::Together), 3, 1);
-    let first = harness.create_and_place_pod().expect("there is room");
+    let first = harness.create_and_place_pod().expect("a node has capacity for the pod");
     assert!((0..5).all(|_| harness.create_and_place_pod() == Ok(first)));
 }
 
@@ -180,7 +180,7 @@ fn no_pod_is_scheduled_on_a_tainted_or_missing_node() {
     harness.fake.apply(Change::DeleteNode { node: NodeId(1) });
     assert_eq!(harness.create_and_place_pod(), Ok(NodeId(2)));
     harness.fake.apply(Change::NodeTaints { node: NodeId(2), no_schedule: true, no_execute: true });
-    let why = harness.create_and_place_pod().expect_err("none left");
+    let why = harness.create_and_place_pod().expect_err("no node is schedulable");
     assert_eq!(why.to_string(), "0/2 nodes are available: 2 with an untolerated taint");
 }
 
@@ -194,7 +194,7 @@ fn pods_are_scheduled_one_after_the_other() {
     assert_eq!(pods.iter().filter(|pod| harness.node_of(**pod).is_some()).count(), 5);
     harness.run_until(Span::secs(1));
     assert!(pods.iter().all(|pod| harness.node_of(*pod).is_some()));
-    assert!(harness.fake.effects.queue.is_empty(), "quiet again");
+    assert!(harness.fake.effects.queue.is_empty(), "no events are pending");
 }
 
 /// `scheduling_queue.go`: an unschedulable pod waits for a cluster event. After an uncordon, it is retried once its

@@ -17,7 +17,7 @@ fn the_event_count_does_not_grow_with_the_request_rate() {
         (harness.finish_run_at(600_000).sent, harness.events_processed)
     };
     let (slow, fast) = (steps(100), steps(1_000_000));
-    assert!(fast.1 <= slow.1, "{} events, {} at the low rate", fast.1, slow.1);
+    assert!(fast.1 <= slow.1, "{} events at the high rate, {} at the low rate", fast.1, slow.1);
     assert!(fast.0 > 9_000 * slow.0);
 }
 

@@ -49,7 +49,7 @@ fn an_exit_resets_more_requests_the_longer_cpus_have_been_contended() {
     let spec = cpu_contention_spec(Some(fixed_ms(50)), |_, _| {});
     for (lead, expected) in [(0, 0.25), (30, 1.5), (200, 2.5)] {
         let (reset, _) = mean_resets_and_refusals(&spec, lead);
-        assert!((reset - expected).abs() < 0.25, "{lead} ms before: {reset}, expected {expected}");
+        assert!((reset - expected).abs() < 0.25, "lead {lead} ms: {reset} resets, expected {expected}");
     }
 }
 
@@ -86,7 +86,7 @@ fn cpu_contention_ends_with_the_last_overlapping_busy_period() {
     assert!(harness.traffic.is_cpu_contended());
     harness.run_until(2_500);
     assert!(!harness.traffic.is_cpu_contended());
-    assert_eq!(harness.events_processed, 2, "the one that came to nothing costs no event");
+    assert_eq!(harness.events_processed, 2, "a contained busy period adds no event");
 }
 
 #[test]

@@ -115,9 +115,9 @@ impl Harness {
     }
     pub(super) fn run_until(&mut self, millis: u64) {
         while self.fake.effects.queue.next_time().is_some_and(|next| next <= at_ms(millis)) {
-            let popped = self.fake.effects.queue.pop().expect("there is a next one");
+            let popped = self.fake.effects.queue.pop().expect("an event is pending");
             self.fake.now = popped.at;
-            let Event::Traffic(event) = popped.event else { panic!("only traffic is on this fake") };
+            let Event::Traffic(event) = popped.event else { panic!("expected a traffic event") };
             self.traffic.step(event, &mut self.fake.ctx());
             self.events_processed += 1;
             self.flush_effects();
@@ -197,5 +197,5 @@ fn add_pod(fake: &mut FakeCluster, set: SetId, node: NodeId) -> PodId {
 }
 
 pub(super) fn apply_to_store(fake: &mut FakeCluster, change: &Change) {
-    fake.store.apply(change, fake.now).expect("the fake asks only for what is allowed");
+    fake.store.apply(change, fake.now).expect("the change is valid");
 }

@@ -52,8 +52,8 @@ fn expected_refused_requests() -> f64 {
 #[test]
 fn refusals_before_endpoint_removal_match_the_closed_form() {
     let (expected, (mean, half)) = (expected_refused_requests(), simulated_refused_requests(40_000));
-    assert!((mean - expected).abs() < half, "{expected} instead of {mean} +- {half}");
-    assert!(half < 0.04 * expected, "{half} is too wide");
+    assert!((mean - expected).abs() < half, "expected {expected}, simulated {mean} +- {half}");
+    assert!(half < 0.04 * expected, "the confidence interval is too wide: +- {half}");
 }
 
 #[test]
@@ -61,5 +61,5 @@ fn refusals_before_endpoint_removal_match_the_closed_form() {
 fn refusals_over_a_million_trials_match_the_closed_form() {
     let (expected, (mean, half)) = (expected_refused_requests(), simulated_refused_requests(1_000_000));
     println!("refused requests: {expected:.4}, simulated {:.4} to {:.4}", mean - half, mean + half);
-    assert!((mean - expected).abs() < half, "{expected} instead of {mean} +- {half}");
+    assert!((mean - expected).abs() < half, "expected {expected}, simulated {mean} +- {half}");
 }

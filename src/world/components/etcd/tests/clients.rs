@@ -20,7 +20,7 @@ fn a_write_forwarded_to_a_dead_leader_fails_after_7_s() {
     harness.propose(survivors[0], 1);
     harness.run_for(Span::secs(20));
     assert_eq!(harness.write_result(1), Some((at + Span::millis(7_100), Err(ApiError::Unavailable))));
-    assert!(!harness.write_committed_after_error(1), "no log ever held it");
+    assert!(!harness.write_committed_after_error(1), "the write was never in any log");
 }
 
 // etcd raft/node.go: while no leader is known, proposals wait at the member that received them.
@@ -34,11 +34,11 @@ fn a_write_at_a_member_that_knows_of_no_leader_waits_for_the_next_one() {
         while ignorant(&harness).is_none() {
             harness.run_for(Span::millis(1));
         }
-        let member = ignorant(&harness).expect("found above");
+        let member = ignorant(&harness).expect("the member was found earlier");
         harness.propose(member, 1);
         let sent = harness.fake.now;
         harness.run_for(Span::secs(20));
-        let (ended, result) = harness.write_result(1).expect("it ends");
+        let (ended, result) = harness.write_result(1).expect("the write finishes");
         assert_eq!(result, Ok(()), "seed {seed}");
         assert!(ended.since(sent) < Span::secs(3) && ended > harness.elections_since(at)[0].0, "seed {seed}");
     }
@@ -66,7 +66,7 @@ fn a_pending_write_replicated_to_a_surviving_member_succeeds_under_the_next_lead
     harness.run_for(Span::micros(1_200));
     harness.send_signal(leader, Signal::Kill);
     harness.run_for(Span::secs(10));
-    let (ended, result) = harness.write_result(1).expect("it ends");
+    let (ended, result) = harness.write_result(1).expect("the write finishes");
     assert_eq!(result, Ok(()));
     assert!(ended > harness.elections_since(at_ms(2_000))[0].0);
 }
@@ -83,7 +83,7 @@ fn without_quorum_writes_fail_after_7_s_but_may_commit_once_it_returns() {
     harness.start_member(others[0]);
     harness.run_for(Span::secs(10));
     assert!(harness.etcd.leader().is_some());
-    assert!(harness.write_committed_after_error(1), "only the old leader's log can win, and the write is in it");
+    assert!(harness.write_committed_after_error(1), "the write commits because the old leader's log wins");
 }
 
 #[test]

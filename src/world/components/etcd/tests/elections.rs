@@ -11,7 +11,7 @@ fn election_durations_secs(setup: HarnessConfig, seeds: u64) -> Vec<f64> {
             let killed = harness.fake.now;
             harness.send_signal(harness.leader(), Signal::Kill);
             harness.run_for(Span::secs(30));
-            harness.elections_since(killed).first().expect("two of three elect").0.since(killed).as_secs_f64()
+            harness.elections_since(killed).first().expect("a leader is elected").0.since(killed).as_secs_f64()
         })
         .collect();
     gaps.sort_by(f64::total_cmp);
@@ -87,7 +87,7 @@ fn an_isolated_leader_serves_no_writes_and_steps_down_within_1_to_2_s() {
         assert!(!harness.etcd.serves(leader));
         let role = |harness: &EtcdHarness| harness.etcd.members[leader.0 as usize].is_leader();
         harness.run_until(cut + Span::millis(900));
-        assert!(role(&harness), "seed {seed}: an answer of the last round still counts at the first look");
+        assert!(role(&harness), "seed {seed}: the leader passes its first quorum check on earlier responses");
         harness.run_until(cut + Span::millis(2_000));
         assert!(!role(&harness), "seed {seed}");
     }
@@ -118,7 +118,7 @@ fn a_briefly_partitioned_follower_catches_up_without_a_leader_change() {
     harness.set_network_link(cut, false);
     harness.propose(leader, 7);
     harness.run_for(Span::millis(400));
-    assert!(matches!(harness.write_result(7), Some((_, Ok(())))), "two of three commit");
+    assert!(matches!(harness.write_result(7), Some((_, Ok(())))), "two of three members can commit");
     harness.set_network_link(cut, true);
     harness.run_for(Span::millis(300));
     let logs: Vec<_> = harness.etcd.members.iter().map(|member| member.log.last_index()).collect();

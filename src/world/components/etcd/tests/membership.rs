@@ -35,7 +35,7 @@ fn a_learner_does_not_count_toward_quorum_until_it_is_promoted() {
     assert!(!harness.etcd.serves(new), "a learner takes no requests");
     let down = harness.other_members(harness.leader())[0];
     harness.send_signal(down, Signal::Kill);
-    assert!(harness.etcd.serves(harness.leader()), "two of three voters");
+    assert!(harness.etcd.serves(harness.leader()), "two of three voters are a quorum");
     harness.start_member(down);
     harness.run_for(Span::secs(6));
     assert_eq!(harness.change_membership(MemberChange::Promote(new), 2), Ok(()));
@@ -70,7 +70,7 @@ fn a_learner_that_lacks_more_than_a_tenth_of_the_log_is_not_promoted() {
     assert_eq!(
         harness.change_membership(MemberChange::Promote(new), 2),
         Err(MemberRefusal::NotInSync),
-        "it has never started"
+        "the learner has never started"
     );
     harness.start_member(new);
     harness.run_for(Span::secs(1));
@@ -106,11 +106,11 @@ fn a_voter_is_not_added_while_one_of_three_is_down_and_the_dead_one_may_be_remov
     harness.run_for(Span::secs(10));
     let new = harness.allocate_member_id();
     assert_eq!(harness.change_membership(MemberChange::AddVoter(new), 1), Err(MemberRefusal::Unhealthy));
-    let alive = harness.other_members(dead).into_iter().find(|other| *other != new).expect("two are alive");
+    let alive = harness.other_members(dead).into_iter().find(|other| *other != new).expect("two members are running");
     assert_eq!(
         harness.change_membership(MemberChange::Remove(alive), 2),
         Err(MemberRefusal::Unhealthy),
-        "it is half of the majority"
+        "removing the member would break quorum"
     );
     assert_eq!(harness.change_membership(MemberChange::Remove(dead), 3), Ok(()));
     harness.run_for(Span::secs(1));
@@ -150,7 +150,7 @@ fn an_added_voter_that_never_starts_leaves_no_failure_tolerance() {
     harness.send_signal(down, Signal::Kill);
     assert!(!harness.etcd.serves(leader));
     harness.run_for(Span::secs(20));
-    assert_eq!(harness.etcd.leader(), None, "two of four are no majority");
+    assert_eq!(harness.etcd.leader(), None, "two of four members are not a quorum");
 }
 
 #[test]
@@ -165,7 +165,7 @@ fn a_removed_member_exits_within_a_second_and_cannot_restart() {
     assert!(!harness.etcd.is_running(gone));
     harness.start_member(gone);
     assert!(!harness.etcd.is_running(gone), "etcd: the member has been permanently removed from the cluster");
-    assert!(harness.etcd.serves(harness.leader()), "two of two");
+    assert!(harness.etcd.serves(harness.leader()), "the two remaining members have quorum");
 }
 
 #[test]
@@ -176,16 +176,16 @@ fn removing_the_leader_causes_an_election_unless_it_transfers_leadership_first()
         if hands_over {
             harness.etcd.move_leader(leader, Some(heir), &mut harness.fake.ctx());
             harness.run_for(Span::secs(1));
-            assert_eq!(harness.leader(), heir, "to whom it was told");
+            assert_eq!(harness.leader(), heir, "leadership moves to the requested member");
         }
         let asked = harness.fake.now;
         assert_eq!(harness.change_membership(MemberChange::Remove(leader), 1), Ok(()));
         harness.run_for(Span::secs(10));
         assert!(harness.etcd.serves(heir));
         let lost = harness.serving_changes(heir, asked).iter().find(|(_, serves)| !serves).map(|(at, _)| *at);
-        lost.map(|lost| harness.elections_since(lost).first().expect("somebody is elected").0.since(lost))
+        lost.map(|lost| harness.elections_since(lost).first().expect("a leader is elected").0.since(lost))
     };
-    assert!(gap(false).expect("an election") > Span::millis(500));
+    assert!(gap(false).expect("an election takes place") > Span::millis(500));
     assert_eq!(gap(true), None);
 }
 
@@ -207,7 +207,7 @@ fn the_cluster_version_rises_with_the_last_member_and_blocks_older_versions() {
     harness.send_signal(down, Signal::Kill);
     harness.version = ETCD_WITHOUT_PRE_VOTE;
     harness.start_member(down);
-    assert!(!harness.etcd.is_running(down), "an older member would not understand the data");
+    assert!(!harness.etcd.is_running(down), "an older etcd version cannot read the data");
     harness.version = ETCD_WITH_PRE_VOTE;
     harness.start_member(down);
     assert!(harness.etcd.is_running(down));
@@ -230,7 +230,7 @@ fn after_data_loss_the_cluster_starts_only_from_a_snapshot_and_accepts_writes() 
     harness.collect_outputs();
     (0..3).for_each(|member| harness.start_member(MasterId(member)));
     harness.run_for(Span::secs(10));
-    assert!(!harness.etcd.is_running(gone), "what was removed stays away");
+    assert!(!harness.etcd.is_running(gone), "a removed member cannot restart");
     assert_eq!(harness.elections_since(restored).len(), 1);
     harness.propose(harness.leader(), 2);
     harness.run_for(Span::secs(1));

@@ -101,7 +101,7 @@ impl EtcdHarness {
         while self.fake.effects.queue.next_time().is_some_and(|next| next <= at) {
             let Some(popped) = self.fake.effects.queue.pop() else { break };
             self.fake.now = popped.at;
-            let Event::Etcd(event) = popped.event else { panic!("only etcd is on this fake") };
+            let Event::Etcd(event) = popped.event else { panic!("expected an etcd event") };
             self.processed_events += 1;
             if !self.is_stale_timer(event)
                 && let Some(trace) = &mut self.trace
@@ -150,7 +150,7 @@ impl EtcdHarness {
     }
     /// Allocates an id for a new etcd member without adding it to the cluster.
     fn allocate_member_id(&mut self) -> MasterId {
-        self.etcd.add_place(&mut self.fake.ctx()).expect("there is room")
+        self.etcd.add_place(&mut self.fake.ctx()).expect("etcd can add a member")
     }
     fn change_membership(&mut self, change: MemberChange, request: u32) -> Result<(), MemberRefusal> {
         let asked = self.etcd.reconfigure(change, RequestId(request), &mut self.fake.ctx());

@@ -25,7 +25,7 @@ proptest! {
         for (_, notice) in &harness.notices {
             if let Notice::Etcd(EtcdNotice::StoredLate(RequestId(request))) = notice {
                 let result = harness.write_result(*request);
-                prop_assert!(matches!(result, Some((_, Err(_)))), "late without failure before");
+                prop_assert!(matches!(result, Some((_, Err(_)))), "a late write must fail first");
             }
         }
     }
@@ -116,7 +116,7 @@ fn a_vote_is_persisted_across_a_crash() {
     for version in [ETCD_WITH_PRE_VOTE, ETCD_WITHOUT_PRE_VOTE] {
         let mut harness = HarnessConfig::new(3, version).build_and_run(1, at_ms(2_000));
         let third = harness.leader();
-        let [first, voter] = harness.other_members(third)[..] else { panic!("three members") };
+        let [first, voter] = harness.other_members(third)[..] else { panic!("expected three members") };
         harness.send_signal(third, Signal::Kill);
         harness.etcd.campaign(first.0 as usize, VoteKind::HandOver, &mut harness.fake.ctx());
         while !harness.etcd.members[first.0 as usize].is_leader() {
@@ -133,7 +133,7 @@ fn a_vote_is_persisted_across_a_crash() {
         harness.run_for(Span::millis(100));
         assert_eq!(
             harness.etcd.members[third.0 as usize].hard_state.term, 2,
-            "it asked for the term that the first has led"
+            "the member campaigns in the term that the first member already led"
         );
         assert_eq!(harness.elections_since(asked), [], "{version}");
     }

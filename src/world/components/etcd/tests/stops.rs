@@ -17,20 +17,20 @@ fn leader_sigterm_needs_no_election_but_that_member_is_unavailable_for_7_s() {
             harness.send_signal(leader, Signal::Term);
             assert!(!harness.etcd.serves(leader));
             harness.run_until(asked + Span::millis(6_999));
-            assert_eq!(harness.leader(), leader, "the cluster keeps its leader meanwhile");
+            assert_eq!(harness.leader(), leader, "the leader is unchanged during shutdown");
             harness.run_until(asked + Span::secs(10));
             let elected = harness.elections_since(asked);
             assert_eq!(elected.len(), 1, "seed {seed}");
             assert!(elected[0].0 < asked + Span::millis(7_050), "seed {seed}: {elected:?}");
             for other in harness.other_members(leader) {
                 let [(lost, false), (regained, true)] = harness.serving_changes(other, asked)[..] else {
-                    panic!("{other:?} is without service once: {:?}", harness.serving_changes(other, asked))
+                    panic!("{other:?} should stop serving exactly once: {:?}", harness.serving_changes(other, asked))
                 };
                 assert!(regained.since(lost) < Span::millis(60), "seed {seed}: {}", regained.since(lost));
             }
             let stopped =
                 harness.notices.iter().find(|(_, notice)| *notice == Notice::Etcd(EtcdNotice::Stopped(leader)));
-            let stopped = stopped.expect("it stops").0.since(asked);
+            let stopped = stopped.expect("the member stops").0.since(asked);
             assert!((Span::secs(7)..=Span::secs(8)).contains(&stopped), "seed {seed}: {stopped}");
         }
     }
@@ -77,7 +77,7 @@ fn stopping_two_of_three_members_loses_quorum_until_it_is_restored() {
     let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build_and_run(11, at_ms(1_000));
     let all: Vec<MasterId> = (0..3).map(MasterId).collect();
     let leader = harness.leader();
-    let [one, two] = harness.other_members(leader)[..] else { panic!("three members") };
+    let [one, two] = harness.other_members(leader)[..] else { panic!("expected three members") };
     harness.send_signal(one, Signal::Kill);
     assert!(harness.etcd.serves(leader) && harness.etcd.serves(two));
     harness.send_signal(two, Signal::Kill);
@@ -95,7 +95,7 @@ fn stopping_two_of_three_members_loses_quorum_until_it_is_restored() {
     let quorums: Vec<_> =
         harness.trace_events.iter().filter(|(_, fact)| matches!(fact, Fact::QuorumIs { .. })).collect();
     let up: Vec<_> = quorums.iter().map(|(_, fact)| matches!(fact, Fact::QuorumIs { up: 1, voters: 3 })).collect();
-    assert_eq!(up, [false, false, true, false], "3, 2, 1, 2 of 3 from {lost}");
+    assert_eq!(up, [false, false, true, false], "members up should go 3, 2, 1, 2 of 3 (from {lost})");
 }
 
 #[test]

@@ -26,7 +26,7 @@ fn election_transcript(version: Version, seed: u64) -> String {
     harness.trace = Some(Vec::new());
     harness.send_signal(leader, Signal::Kill);
     harness.run_for(Span::secs(5));
-    let trace = harness.trace.take().expect("set above");
+    let trace = harness.trace.take().expect("tracing is enabled");
     let lines = trace.iter().map(|(at, event)| format_event(killed, *at, event));
     let head = format!("{} is killed while leading term 1", leader.0);
     [head].into_iter().chain(lines).collect::<Vec<_>>().join("\n")

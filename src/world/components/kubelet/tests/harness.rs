@@ -135,7 +135,7 @@ impl Harness {
     /// Returns when the trace event `fact` was first emitted at or after `since_secs`, in seconds.
     pub(crate) fn first_emitted_at_secs(&self, fact: Fact, since_secs: f64) -> f64 {
         let found = self.trace_events.iter().find(|(at, told)| *told == fact && at.secs_f64() >= since_secs);
-        found.unwrap_or_else(|| panic!("{fact:?} was not told: {:?}", self.trace_events)).0.secs_f64()
+        found.unwrap_or_else(|| panic!("{fact:?} was not emitted: {:?}", self.trace_events)).0.secs_f64()
     }
     /// Returns each readiness change that the kubelet reported for the pod, as (time in seconds, ready).
     pub(crate) fn readiness_changes(&self, pod: PodId) -> Vec<(f64, bool)> {

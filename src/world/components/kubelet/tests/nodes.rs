@@ -26,7 +26,7 @@ fn a_new_node_registers_sends_heartbeats_and_becomes_ready() {
     let node = harness.fake.store.nodes().now(TEST_NODE_ID);
     assert_eq!((node.ready, node.version), (NodeReady::True, V1_20));
     assert_eq!(node.ready_since, Time::ZERO + Span::secs(12));
-    assert!(harness.fake.effects.queue.is_empty(), "a quiet node needs no events");
+    assert!(harness.fake.effects.queue.is_empty(), "an idle node schedules no events");
 }
 
 #[test]
@@ -53,7 +53,7 @@ fn a_node_that_loses_power_stops_heartbeats_without_a_status_update() {
     assert_eq!(harness.writes.len(), written);
     assert_eq!(count_notices(&harness, |notice| *notice == KubeletNotice::SandboxRemoved(pod)), 1);
     assert!(!harness.fake.node_heartbeats.is_beating(TEST_NODE_ID));
-    assert!(harness.pod_object(pod).ready, "the API does not know");
+    assert!(harness.pod_object(pod).ready, "the API server still shows the pod as Ready");
     assert!(harness.fake.effects.queue.is_empty());
 }
 
@@ -67,7 +67,7 @@ fn node_shutdown_sends_sigterm_without_pre_stop_hook_or_status_update() {
     assert_eq!(harness.first_emitted_at_secs(Fact::PodTerminating { pod }, at), at);
     assert_eq!(harness.writes.len(), written);
     harness.with_kubelets(|kubelets, ctx| kubelets.machine_off(TEST_NODE_ID, ctx));
-    assert_eq!(count_notices(&harness, |notice| matches!(notice, KubeletNotice::Sigkill(_))), 0, "it had exited");
+    assert_eq!(count_notices(&harness, |notice| matches!(notice, KubeletNotice::Sigkill(_))), 0, "already exited");
 }
 
 #[test]
@@ -113,7 +113,7 @@ fn a_failed_status_update_is_retried_in_the_next_status_sync() {
     harness.run_for(Span::secs(11));
     assert!(!harness.pod_object(pod).ready);
     harness.run_for(Span::secs(60));
-    assert!(harness.fake.effects.queue.is_empty(), "nothing is left to do");
+    assert!(harness.fake.effects.queue.is_empty(), "no events are pending");
 }
 
 /// The node lifecycle controller marks all pods of a lost node not Ready. A kubelet that reconnects corrects the pod
@@ -153,7 +153,7 @@ fn the_runtime_is_busy_until_its_operations_finish_or_the_node_powers_off() {
     let until = |harness: &Harness| harness.kubelets.nodes[TEST_NODE_ID].runtime_busy_until.secs_f64();
     harness.bind_new_pod();
     harness.run_for(Span::millis(5));
-    assert_eq!(until(&harness), 0.0, "nothing is asked of it yet");
+    assert_eq!(until(&harness), 0.0, "the container runtime has no work yet");
     harness.run_for(Span::millis(100));
     assert!((until(&harness) - 0.51).abs() < 1e-9, "{}", until(&harness));
     harness.run_for(Span::secs(10));

@@ -55,14 +55,18 @@ fn readiness_changes_at_the_attempt_that_reaches_the_threshold() {
     harness.set_serving(pod, Serving::Refusing);
     harness.run_for(Span::secs(40));
     let (unready, _) = harness.readiness_changes(pod)[1];
-    assert!(unready - fell > 10.0 && unready - fell <= 15.0, "third failed tick: {}", unready - fell);
+    assert!(
+        unready - fell > 10.0 && unready - fell <= 15.0,
+        "unready at the third failed probe, got {}",
+        unready - fell
+    );
     let ticks = (unready - first_ready) / 5.0;
-    assert!((ticks - ticks.round()).abs() < 1e-6, "both at ticks of one clock: {ticks}");
+    assert!((ticks - ticks.round()).abs() < 1e-6, "readiness changes are whole probe periods apart: {ticks}");
     let rose = harness.now_secs();
     harness.set_serving(pod, Serving::Open);
     harness.run_for(Span::secs(40));
     let (ready, _) = harness.readiness_changes(pod)[2];
-    assert!(ready - rose > 5.0 && ready - rose <= 10.0, "second good tick: {}", ready - rose);
+    assert!(ready - rose > 5.0 && ready - rose <= 10.0, "ready at the second successful probe, got {}", ready - rose);
 }
 
 #[test]

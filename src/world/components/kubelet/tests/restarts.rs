@@ -21,7 +21,7 @@ fn the_first_restart_is_immediate_and_later_ones_back_off_10_20_40_s() {
         harness.crash_container(pod);
         harness.run_for(Span::secs(60));
         let down = harness.first_emitted_at_secs(Fact::PodRestarted { pod }, died) - died;
-        assert!(down >= least && down <= most, "{down} not in {least}..{most}");
+        assert!(down >= least && down <= most, "downtime {down} is not in {least}..{most}");
     }
     let died = harness.now_secs() + 700.0;
     harness.run_for(Span::secs(700));
@@ -29,7 +29,7 @@ fn the_first_restart_is_immediate_and_later_ones_back_off_10_20_40_s() {
     harness.run_for(Span::secs(60));
     assert!(
         harness.first_emitted_at_secs(Fact::PodRestarted { pod }, died) - died < 1.3,
-        "forgotten after ten minutes"
+        "the restart backoff resets after ten minutes"
     );
 }
 
@@ -59,7 +59,7 @@ fn a_liveness_restart_honors_the_pre_stop_hook_and_grace_period() {
     let killed = harness.first_emitted_at_secs(Fact::PodKilled { pod }, hung);
     let restarted = harness.first_emitted_at_secs(Fact::PodRestarted { pod }, hung);
     assert!(killed - hung > 20.0 + 30.0 && killed - hung <= 30.0 + 31.0, "{}", killed - hung);
-    assert!((restarted - killed - 0.2).abs() < 1e-6, "in the same sync: {}", restarted - killed);
+    assert!((restarted - killed - 0.2).abs() < 1e-6, "restarts in the same pod sync, got {}", restarted - killed);
     assert!(!harness.pod_object(pod).gone);
 }
 
@@ -124,7 +124,7 @@ fn a_kubelet_restart_during_pod_termination_starts_the_termination_again() {
     harness.with_kubelets(|kubelets, ctx| kubelets.restart(TEST_NODE_ID, ctx));
     harness.run_for(Span::secs(90));
     let killed = harness.first_emitted_at_secs(Fact::PodKilled { pod }, restarted) - restarted;
-    assert!((32.04..32.17).contains(&killed), "kubelet 2 s, then hook and grace again: {killed}");
+    assert!((32.04..32.17).contains(&killed), "killed after 2 s of restart plus hook and grace period: {killed}");
     assert!(harness.pod_object(pod).gone);
 }
 
@@ -136,7 +136,7 @@ fn a_pod_starts_despite_a_kubelet_restart_at_any_point_of_its_startup() {
         harness.run_for(Span::millis(at));
         harness.with_kubelets(|kubelets, ctx| kubelets.restart(TEST_NODE_ID, ctx));
         harness.run_for(Span::secs(60));
-        assert!(harness.pod_object(pod).ready, "restarted after {at} ms");
+        assert!(harness.pod_object(pod).ready, "pod not Ready after a kubelet restart at {at} ms");
         assert_eq!(count_notices(&harness, |notice| *notice == KubeletNotice::SandboxReady(pod)), 1);
         assert_eq!(count_notices(&harness, |notice| *notice == KubeletNotice::ContainerStarted(pod)), 1);
         assert!(harness.fake.effects.queue.is_empty());

@@ -36,7 +36,7 @@ fn a_pre_stop_hook_that_uses_the_whole_grace_period_leaves_two_seconds() {
     let deleted = harness.delete_pod_and_run(pod, Span::secs(60));
     let sigterm = harness.first_emitted_at_secs(Fact::PodTerminating { pod }, deleted) - deleted;
     let killed = harness.first_emitted_at_secs(Fact::PodKilled { pod }, deleted) - deleted;
-    assert!((sigterm - 30.01).abs() < 1e-6, "the hook is cut at the grace: {sigterm}");
+    assert!((sigterm - 30.01).abs() < 1e-6, "the preStop hook ends at the grace period: {sigterm}");
     assert!((killed - 32.01).abs() < 1e-6, "{killed}");
 }
 
