@@ -78,7 +78,7 @@ pub fn apps(name: &str) -> BoxedStrategy<App> {
     let replicas = prop_oneof![6 => 2..=3_u32, 1 => Just(1)];
     (
         replicas,
-        readiness_probe_flag_strategy(),
+        any_has_readiness_probe(),
         prestop_and_grace_period_strategy(),
         sigterm_behaviors(),
         pdb_choices(),
@@ -101,7 +101,7 @@ pub fn apps(name: &str) -> BoxedStrategy<App> {
         .boxed()
 }
 
-fn readiness_probe_flag_strategy() -> BoxedStrategy<bool> {
+fn any_has_readiness_probe() -> BoxedStrategy<bool> {
     prop_oneof![6 => Just(true), 1 => Just(false)].boxed()
 }
 

@@ -7,7 +7,7 @@ use crate::base::Collect;
 pub const MAX_DEPTH: usize = 64;
 
 /// Returns the byte offset at which the nesting first exceeds [`MAX_DEPTH`], if it does.
-pub(super) fn first_too_deep_offset(text: &str) -> Option<usize> {
+pub(super) fn excess_nesting_offset(text: &str) -> Option<usize> {
     let mut scan = TomlNestingScanner::new(text.as_bytes());
     while let Some(at) = scan.next_token() {
         if scan.depth() > MAX_DEPTH {
@@ -190,14 +190,14 @@ mod tests {
     #[test]
     fn brackets_dotted_keys_and_headers_all_add_nesting_depth() {
         let arrays = |n: usize| format!("a = {}{}", "[".repeat(n), "]".repeat(n));
-        assert_eq!(first_too_deep_offset(&arrays(MAX_DEPTH)), None);
-        assert_eq!(first_too_deep_offset(&arrays(MAX_DEPTH + 1)), Some(4 + MAX_DEPTH));
+        assert_eq!(excess_nesting_offset(&arrays(MAX_DEPTH)), None);
+        assert_eq!(excess_nesting_offset(&arrays(MAX_DEPTH + 1)), Some(4 + MAX_DEPTH));
         let keys = |n: usize| format!("{}a = 1", "a.".repeat(n));
-        assert_eq!(first_too_deep_offset(&keys(MAX_DEPTH)), None);
-        assert_eq!(first_too_deep_offset(&keys(MAX_DEPTH + 1)), Some(2 * MAX_DEPTH + 1));
+        assert_eq!(excess_nesting_offset(&keys(MAX_DEPTH)), None);
+        assert_eq!(excess_nesting_offset(&keys(MAX_DEPTH + 1)), Some(2 * MAX_DEPTH + 1));
         let header = |n: usize| format!("[{}a]\nb.c = {{ d.e = [[1]] }}", "a.".repeat(n));
-        assert_eq!(first_too_deep_offset(&header(MAX_DEPTH - 6)), None);
-        assert!(first_too_deep_offset(&header(MAX_DEPTH - 5)).is_some());
+        assert_eq!(excess_nesting_offset(&header(MAX_DEPTH - 6)), None);
+        assert!(excess_nesting_offset(&header(MAX_DEPTH - 5)).is_some());
     }
 
     #[test]
@@ -215,7 +215,7 @@ mod tests {
             "[a.b]\nc.d = 1.5\n".repeat(200),
             "a = { b.c = 1.5 }\n".repeat(200),
         ] {
-            assert_eq!(first_too_deep_offset(&text), None, "{text}");
+            assert_eq!(excess_nesting_offset(&text), None, "{text}");
         }
     }
 

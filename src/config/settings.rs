@@ -221,10 +221,10 @@ impl Setting {
     fn default_setting_value(&self) -> SettingValue {
         thread_local! {
             /// Parsed defaults, by setting key and default text. Every workload and node pool asks for the same ones.
-            static PARSED_DEFAULTS: RefCell<BTreeMap<[&'static str; 2], Table>> = RefCell::default();
+            static SETTING_DEFAULT_CACHE: RefCell<BTreeMap<[&'static str; 2], Table>> = RefCell::default();
         }
         let problems = Diagnostics::new();
-        let read = PARSED_DEFAULTS.with_borrow_mut(|parsed| {
+        let read = SETTING_DEFAULT_CACHE.with_borrow_mut(|parsed| {
             let table = parsed.entry([self.key, self.default]).or_insert_with(|| self.default_as_toml_table().0);
             self.kind.parse_value(&Item::new(table.get(self.key), table.place, String::new(), &problems))
         });

@@ -69,7 +69,7 @@ pub(super) fn parse_value(sources: &Sources, id: SourceId, offset: usize, proble
 }
 
 fn report_if_too_deep(text: &str, id: SourceId, offset: isize, problems: &Diagnostics) -> bool {
-    let Some(at) = nesting::first_too_deep_offset(text) else { return false };
+    let Some(at) = nesting::excess_nesting_offset(text) else { return false };
     let place = location_in_source(id, offset, at..at + 1);
     let message = format!("tables and arrays are nested deeper than {} levels", nesting::MAX_DEPTH);
     problems.record_broken_syntax_from(id, 0);

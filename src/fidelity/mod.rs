@@ -170,7 +170,7 @@ fn experiment_setup_and_metrics(
     plan.overrides.extend(experiments::k8s_and_etcd_version_overrides(&params));
     let unknown = params.unknown_key_errors();
     let rows = (experiment.measured_metrics)(measurement).map(|mut rows| {
-        requests::drop_stale_conntrack_metrics(measurement, &mut rows);
+        requests::drop_conntrack_tainted_metrics(measurement, &mut rows);
         rows
     });
     if let Some(problem) = experiments::check_result_keys(experiment, measurement) {
@@ -268,7 +268,7 @@ fn build_fidelity_report(
         let rows = figures.by_ref().take(samples.len()).collect_vec();
         for row in &rows {
             totals.add(row.verdict);
-            worst = worse_of_two_mismatched_metrics(worst, case, row);
+            worst = pick_worse_metric_mismatch(worst, case, row);
         }
         let experiment = case.experiment;
         if families.last().is_none_or(|family| family.name != experiment.name) {
@@ -334,7 +334,7 @@ fn repetition_from_measurement(measurement: &Measurement) -> Repetition {
 
 /// Returns the rank and description of whichever metric matches the real cluster worse: `worst` (so far) or `row`. A
 /// significant difference ranks worst, smallest p-value first. Next comes a simulated spread above the allowed limit.
-fn worse_of_two_mismatched_metrics(
+fn pick_worse_metric_mismatch(
     worst: Option<(f64, String)>,
     case: &ExperimentConfig,
     row: &MetricResult,

@@ -114,7 +114,7 @@ pub(super) fn append_measured_request_metrics(client_stats: &ClientRequestStats,
 /// Removes the metrics on successful and black-holed requests from 1.36.2 measurements that open a connection per
 /// request and do not flush conntrack (`ctflush`). Stale conntrack entries from the previous run make these
 /// measurements lose requests even with an effective preStop hook.
-pub(super) fn drop_stale_conntrack_metrics(measurement: &Measurement, rows: &mut Metrics) {
+pub(super) fn drop_conntrack_tainted_metrics(measurement: &Measurement, rows: &mut Metrics) {
     let says = |key: &str| measurement.params.contains_key(key);
     let opens = measurement.params.get("keepalive") == Some(&Value::Bool(false));
     if opens && says("version") && !says("ctflush") {

@@ -157,7 +157,7 @@ pub fn check(
             both.filter(|(_, converted)| !is_answered_correctly(converted, &answers)).map(|(it, _)| it).collect_vec();
         return Ok(if wrong.is_empty() { LabCheck::Passed } else { LabCheck::Unanswered(wrong) });
     }
-    let shortfall = LabGrader::with_counterexamples(stop).why_goal_is_missed(&definition, plan)?;
+    let shortfall = LabGrader::new_explaining_failures(stop).why_goal_is_missed(&definition, plan)?;
     Ok(shortfall.map_or(LabCheck::Passed, |it| LabCheck::Fails(it.reason, it.counterexample)))
 }
 

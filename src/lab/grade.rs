@@ -80,7 +80,7 @@ pub(crate) struct LabGrader<'a> {
 
 impl<'a> LabGrader<'a> {
     /// A grader that explains each failure with a counterexample. Setting `stop` interrupts it.
-    pub(crate) const fn with_counterexamples(stop: &'a AtomicBool) -> LabGrader<'a> {
+    pub(crate) const fn new_explaining_failures(stop: &'a AtomicBool) -> LabGrader<'a> {
         LabGrader { cancel_flag: stop, explains_failures: true, cached_results: BTreeMap::new() }
     }
 

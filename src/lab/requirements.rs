@@ -73,7 +73,7 @@ fn check_etcd_observable(lab: &LabDefinition, outcome: &Outcome) -> Option<Strin
 /// Rejects a solution that leaves nodes that should have been upgraded on a version other than the target.
 fn check_nodes_upgraded(scenario: &Scenario, trace: &Trace) -> Option<String> {
     let to = scenario.spec.control_plane.to;
-    let gone = removed_nodes(trace);
+    let gone = stopped_nodes(trace);
     let left_alone = |label: &str| {
         let pool = label.rsplit_once('-').map(|(pool, _)| pool);
         scenario.spec.pools.iter().any(|asked| !asked.upgrade && pool == Some(asked.name.as_str()))
@@ -88,7 +88,7 @@ fn check_nodes_upgraded(scenario: &Scenario, trace: &Trace) -> Option<String> {
     (!old.is_empty()).then(|| format!("the upgrade finished, but these nodes do not run {to}: {}", old.join(", ")))
 }
 
-fn removed_nodes(trace: &Trace) -> BTreeSet<NodeId> {
+fn stopped_nodes(trace: &Trace) -> BTreeSet<NodeId> {
     let mut gone = BTreeSet::new();
     for record in &trace.records {
         match record.fact {

@@ -21,7 +21,7 @@ pub(crate) struct LabWithDefects {
 impl LabWithDefects {
     /// Converts labs of the older [`Lab`] type, and records a defect for each whose reference solution failed. Each
     /// input is `((lab number, lab), whether its reference solution passed)`.
-    pub(crate) fn from_labs_and_solution_results(labs_and_passed: &[((usize, &Lab), bool)]) -> Vec<LabWithDefects> {
+    pub(crate) fn from_legacy_labs_and_results(labs_and_passed: &[((usize, &Lab), bool)]) -> Vec<LabWithDefects> {
         let convert = |((number, lab), passes): &((usize, &Lab), bool)| LabWithDefects {
             lab: lab.to_numbered_definition(*number),
             defects: (!passes).then(|| "the reference solution does not pass".to_owned()).into_iter().collect_vec(),
@@ -43,7 +43,7 @@ pub(crate) fn starting_file_errors(lab: &LabDefinition, folder: &Path) -> Option
 /// # Errors
 /// Fails if a simulation run could not be completed.
 pub(crate) fn find_lab_defects(lab: &LabDefinition, stop: &AtomicBool) -> Result<Vec<String>, SearchFailure> {
-    let mut grader = LabGrader::with_counterexamples(stop);
+    let mut grader = LabGrader::new_explaining_failures(stop);
     let mut grade = |work: &LabSubmission| match grader.grade(lab, work) {
         Ok(grade) => Ok(Ok(grade)),
         Err(LabGradingError::Invalid(errors)) => Ok(Err(errors)),

@@ -194,7 +194,7 @@ impl SelfChecks {
             Fact::PodGone { pod } => {
                 self.check_not_deleted(pod, "removed")?;
                 self.pod_history_mut(pod).add(PodLifecycleFlags::OBJECT_REMOVED);
-                self.forget_sigterm(pod);
+                self.prune_sigterm_time(pod);
             }
             Fact::PodTerminating { pod } => {
                 self.sigterms.insert(pod, heard.at);
@@ -271,11 +271,11 @@ impl SelfChecks {
 
     fn on_container_exit(&mut self, pod: PodId) {
         self.pod_history_mut(pod).add(PodLifecycleFlags::EXITED);
-        self.forget_sigterm(pod);
+        self.prune_sigterm_time(pod);
     }
 
     /// Drops the pod's SIGTERM time once its Pod object and its container are both gone.
-    fn forget_sigterm(&mut self, pod: PodId) {
+    fn prune_sigterm_time(&mut self, pod: PodId) {
         let past = *self.pod_history_mut(pod);
         if past.has(PodLifecycleFlags::OBJECT_REMOVED) && past.has(PodLifecycleFlags::EXITED) {
             self.sigterms.remove(&pod);

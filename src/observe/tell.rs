@@ -23,7 +23,7 @@ fn workload_name(names: &DisplayNames, app: AppId) -> &str {
     names.apps.get(app).map_or("a workload", String::as_str)
 }
 
-fn upgrade_unit_name(names: &DisplayNames, unit: UpgradeUnit) -> String {
+fn node_or_group_name(names: &DisplayNames, unit: UpgradeUnit) -> String {
     match unit {
         UpgradeUnit::Node(id) => node_name(names, id).to_owned(),
         UpgradeUnit::Pool(pool) => format!("node pool {}", pool.index() + 1),
@@ -288,9 +288,9 @@ pub fn fact(fact: &Fact, names: &DisplayNames) -> String {
             format!("{answering} of {in_rotation} API servers in rotation are responding")
         }
         Fact::ApiFailed { error } => format!("an API request failed: {}", error.name()),
-        Fact::StepBegan { unit: of, phase: into, .. } => describe_phase_start(&upgrade_unit_name(names, of), into),
+        Fact::StepBegan { unit: of, phase: into, .. } => describe_phase_start(&node_or_group_name(names, of), into),
         Fact::StepEnded { unit: of, phase: left, .. } => {
-            format!("{}: {} phase ended", upgrade_unit_name(names, of), left.name())
+            format!("{}: {} phase ended", node_or_group_name(names, of), left.name())
         }
         Fact::PlanEnded { actor, completed } => {
             // Actor 0 is the upgrade tool. All other actors are rollouts or background controllers.

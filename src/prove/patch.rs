@@ -53,7 +53,7 @@ use super::options::ENUMERATED_SEED;
 use super::remedies::change::CUSTOM_RESOURCE_FIELD_PLACEHOLDER;
 use super::review::{self, AssumptionReview};
 use super::runs::batch::{
-    BatchRunner, ExecOptions, SearchFailure, catch_enumerated_run_failure, catch_run_failure, run_seed_with_detail,
+    BatchRunner, ExecOptions, SearchFailure, catch_fixed_seed_run_failure, catch_run_failure, run_seed_with_detail,
 };
 use crate::base::{Collect, DynSort, Version};
 use crate::config::Setting;
@@ -153,7 +153,7 @@ impl Patch {
         options: &Options,
     ) -> Result<Patch, UnusableInput> {
         let requests = advice.changes.iter().map(|change| to_patch_request(change.path.clone(), change)).collect_vec();
-        Ok(Patch::from_draft(advice, plan_patches(files, options, scenario.spec.control_plane.from, &requests)?))
+        Ok(Patch::from_planned(advice, plan_patches(files, options, scenario.spec.control_plane.from, &requests)?))
     }
 
     /// Like [`Patch::new`], for manifests whose workload names differ from the scenario's. `path` returns a change's
@@ -169,10 +169,10 @@ impl Patch {
         let requests = advice.changes.iter().map(|change| to_patch_request(path(change), change)).collect_vec();
         let next = format!("{}.{}", version.major, version.minor.saturating_add(1));
         let options = Options { to: Some(next), ..Options::default() };
-        Patch::from_draft(advice, plan_patches(files, &options, version, &requests).unwrap_or_default())
+        Patch::from_planned(advice, plan_patches(files, &options, version, &requests).unwrap_or_default())
     }
 
-    fn from_draft(advice: &Advice, draft: PlannedPatches) -> Patch {
+    fn from_planned(advice: &Advice, draft: PlannedPatches) -> Patch {
         let (mut included, mut manual) = (Vec::new(), Vec::new());
         for (index, change) in advice.changes.iter().enumerate() {
             let instruction = match draft.outcomes.get(index) {
@@ -327,7 +327,7 @@ impl PatchTrial {
         let (stop, over) = (runner.stop_flag(), runner.is_out_of_time_callback());
         runner.report_progress("testing the patched manifests", 0, seeds);
 
-        let review = catch_enumerated_run_failure(|| AssumptionReview::new(scenario, ENUMERATED_SEED, Some(stop)))?;
+        let review = catch_fixed_seed_run_failure(|| AssumptionReview::new(scenario, ENUMERATED_SEED, Some(stop)))?;
         let baseline = review.scenario_to_simulate(scenario);
         let sample = |seed: &u64| match stop.load(Ordering::Relaxed) {
             true => Err(SearchFailure::Stopped),

@@ -16,7 +16,7 @@ pub(super) const FIX_TEST_PROGRESS_LABEL: &str = "testing fixes";
 const RANDOM_RUNS_PROGRESS_LABEL_PREFIX: &str = "random runs";
 
 /// The progress label while random seeds are simulated with this many random faults.
-pub(super) fn sampling_stage_name(fault_count: u32) -> String {
+pub(super) fn sampling_progress_label(fault_count: u32) -> String {
     match fault_count {
         0 => format!("{RANDOM_RUNS_PROGRESS_LABEL_PREFIX} without faults"),
         1 => format!("{RANDOM_RUNS_PROGRESS_LABEL_PREFIX} with 1 fault"),

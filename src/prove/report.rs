@@ -26,7 +26,7 @@ use crate::statistics::Interval;
 use crate::statistics::sequential::{Decision, TrialCounts, confidence_sequence};
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{ControlRunComparison as QuietDay, PassCriteria as HeldTo, ProofStage as Stage, SearchMethod as Method};
+pub use self::{NoUpgradeComparison as QuietDay, PassCriteria as HeldTo, ProofStage as Stage, SearchMethod as Method};
 
 /// The result of a proof (a search over seeds and faults): its verdict, scope and evidence.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -55,7 +55,7 @@ pub struct Proof {
     #[serde(flatten)]
     pub risks: Risks,
     /// The time at risk of dropping requests that each fault kind causes without and with the upgrade.
-    pub quiet_day: Vec<ControlRunComparison>,
+    pub quiet_day: Vec<NoUpgradeComparison>,
     /// Suggested next steps, one per line, such as changes that were tested on the failing run. May be empty.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub next: Vec<String>,
@@ -163,7 +163,7 @@ impl Scope {
 
 /// The time at risk of dropping requests that a combination of fault kinds causes without and with the upgrade.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct ControlRunComparison {
+pub struct NoUpgradeComparison {
     /// The names of the injected fault kinds, joined by a plus sign.
     pub faults: String,
     /// The longest time at risk of dropping requests when the faults occur without an upgrade, in seconds.
@@ -174,21 +174,21 @@ pub struct ControlRunComparison {
     pub in_upgrade_s: f64,
 }
 
-impl ControlRunComparison {
+impl NoUpgradeComparison {
     /// Compares each combination of fault kinds in `stages` with and without the upgrade. The combination to which the
     /// upgrade adds the most time at risk of dropping requests comes first.
-    pub(super) fn from_stages(stages: &[ProofStage]) -> Vec<ControlRunComparison> {
+    pub(super) fn from_stages(stages: &[ProofStage]) -> Vec<NoUpgradeComparison> {
         let mut kinds: BTreeMap<&String, FaultTimeAtRisk> = BTreeMap::new();
         for (faults, ordinary) in stages.iter().flat_map(|stage| &stage.tally.ordinary) {
             kinds.entry(faults).or_default().add(*ordinary);
         }
         let seconds = |nanos: u64| Span::nanos(nanos).as_secs_f64();
-        let mut all: Vec<(u64, ControlRunComparison)> = kinds
+        let mut all: Vec<(u64, NoUpgradeComparison)> = kinds
             .into_iter()
             .map(|(faults, ordinary)| {
                 let (exposed_s, in_upgrade_s) = (seconds(ordinary.exposed), seconds(ordinary.in_upgrade));
                 let day =
-                    ControlRunComparison { faults: faults.clone(), exposed_s, lasts: ordinary.lasts, in_upgrade_s };
+                    NoUpgradeComparison { faults: faults.clone(), exposed_s, lasts: ordinary.lasts, in_upgrade_s };
                 (ordinary.in_upgrade.saturating_sub(ordinary.exposed), day)
             })
             .collect_vec();
@@ -340,6 +340,6 @@ pub(in crate::prove) fn format_count_with_noun(n: u32, thing: &str) -> String {
 }
 
 /// The value of [`Proof::samplers`] for this build.
-pub(super) fn sampler_fingerprint() -> String {
+pub(super) fn rng_output_fingerprint() -> String {
     crate::engine::fingerprint().iter().map(|byte| format!("{byte:02x}")).collect()
 }

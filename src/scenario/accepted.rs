@@ -31,7 +31,7 @@ pub enum Severity {
 }
 
 impl Severity {
-    const ACCEPTABLE_SEVERITIES: [Severity; 3] = [Severity::Blocks, Severity::Outage, Severity::Errors];
+    const TOLERABLE_SEVERITIES: [Severity; 3] = [Severity::Blocks, Severity::Outage, Severity::Errors];
 
     /// The name in JSON, which is also the first part of a finding's id.
     pub const fn name(self) -> &'static str {
@@ -46,7 +46,7 @@ impl Severity {
     /// Splits a finding's id, such as `outage:shop/redis`, into its severity and the name of the affected object.
     pub(super) fn split_finding_id(id: &str) -> Option<(Severity, &str)> {
         let (name, subject) = id.split_once(':')?;
-        let mut all = Severity::ACCEPTABLE_SEVERITIES.into_iter().chain([Severity::Violation]);
+        let mut all = Severity::TOLERABLE_SEVERITIES.into_iter().chain([Severity::Violation]);
         Some((all.find(|severity| severity.name() == name)?, subject))
     }
 }
@@ -72,7 +72,7 @@ pub(super) fn read_accepted_findings(
     }
     for (item, (severity, subject)) in ids {
         let (problem, help) = match subjects.get(subject) {
-            Some(apps) if Severity::ACCEPTABLE_SEVERITIES.contains(&severity) => {
+            Some(apps) if Severity::TOLERABLE_SEVERITIES.contains(&severity) => {
                 accepted.extend(apps.iter().map(|app| (*app, severity)));
                 continue;
             }

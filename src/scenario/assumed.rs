@@ -12,7 +12,7 @@ use crate::config::{InputLocation, Item, Reader, SourceId, Table, Value};
 
 pub(crate) const ASSUMED_TABLE_KEY: &str = "assumed";
 /// The key of an `[assumed]` entry that lists the workloads, client groups or node pools that the entry applies to.
-const ASSUMED_ENTRY_SUBJECTS_KEY: &str = "of";
+const ASSUMPTION_APPLIES_TO_KEY: &str = "of";
 /// The key of the `[strategy]` table, and also the name by which `[assumed]` refers to that table.
 const STRATEGY_TABLE_KEY: &str = "strategy";
 
@@ -44,7 +44,7 @@ pub(crate) enum AssumedReplicationValueKind {
 
 /// The names of a replication setting, such as the failover time, whose value rollproof had to guess: its id in the
 /// `[assumed]` table, its scenario key, and its description in messages.
-pub(crate) struct AssumedReplicationValueNames {
+pub(crate) struct GuessedReplicationSettingNames {
     pub(crate) id: &'static str,
     pub(crate) keys: &'static [&'static str; 1],
     /// A noun phrase for messages, such as "the time to replace a lost leader".
@@ -52,7 +52,7 @@ pub(crate) struct AssumedReplicationValueNames {
 }
 
 impl AssumedReplicationValueKind {
-    pub(crate) const fn names_and_description(self) -> AssumedReplicationValueNames {
+    pub(crate) const fn names_and_description(self) -> GuessedReplicationSettingNames {
         let (id, keys, noun) = match self {
             AssumedReplicationValueKind::CatchUpTime => {
                 ("catch-up", &["catch_up"], "the time for a restarted member to catch up")
@@ -68,7 +68,7 @@ impl AssumedReplicationValueKind {
             }
             AssumedReplicationValueKind::DataCopies => ("copies", &["copies"], "the number of copies of the data"),
         };
-        AssumedReplicationValueNames { id, keys, description: noun }
+        GuessedReplicationSettingNames { id, keys, description: noun }
     }
 }
 
@@ -196,7 +196,7 @@ pub(super) fn drop_assumed_values_set_by_user(root: &mut Table, file: Option<Sou
                     })
                 })
             };
-            match entry.get_mut(ASSUMED_ENTRY_SUBJECTS_KEY).and_then(Value::as_array_mut) {
+            match entry.get_mut(ASSUMPTION_APPLIES_TO_KEY).and_then(Value::as_array_mut) {
                 Some(names) => {
                     names.retain(|name| name.as_str().is_none_or(is_unchanged));
                     !names.is_empty()
@@ -212,7 +212,7 @@ pub(super) fn drop_assumed_values_set_by_user(root: &mut Table, file: Option<Sou
 }
 
 /// Whether `[assumed]` lists the upgrade strategy, which means that it was guessed and not chosen by the user.
-pub(super) fn is_strategy_listed_as_assumed(root: &Table) -> bool {
+pub(super) fn is_upgrade_strategy_guessed(root: &Table) -> bool {
     root.child_table(ASSUMED_TABLE_KEY).is_some_and(|assumed| assumed.get(STRATEGY_TABLE_KEY).is_some())
 }
 
@@ -236,7 +236,7 @@ fn read_assumed_values_entry(topic: AssumedValueKind, mut reader: Reader<'_>) ->
     let of = match topic == AssumedValueKind::Strategy {
         true => vec![STRATEGY_TABLE_KEY.to_owned()],
         false => reader
-            .required(ASSUMED_ENTRY_SUBJECTS_KEY)
+            .required(ASSUMPTION_APPLIES_TO_KEY)
             .items()
             .iter()
             .filter_map(Item::string)
@@ -278,7 +278,7 @@ pub(super) fn assumed_values_json_schema() -> Json {
             )
         };
         let mut keys = topic.scenario_keys().iter().map(value).collect_vec();
-        keys.extend((topic != AssumedValueKind::Strategy).then(|| (ASSUMED_ENTRY_SUBJECTS_KEY, of.clone())));
+        keys.extend((topic != AssumedValueKind::Strategy).then(|| (ASSUMPTION_APPLIES_TO_KEY, of.clone())));
         let required = keys.iter().map(|(key, _)| *key).collect_vec();
         let entry = closed_object_schema(keys.into_iter().collect(), &required);
         (topic.id().to_owned(), json!({ "type": "array", "items": entry, "description": about }))

@@ -95,7 +95,7 @@ fn set_managed_provider_if_unset(root: &mut Table, strategy_name: &str) {
 /// replaces `old_strategy`. Call it before the replacement.
 pub(super) fn carry_over_kops_and_cloud_provider(root: &mut Table, old_strategy: &str, custom_catalog: &Extensions) {
     let is_guess = old_strategy == DEFAULT_IMPORTED_STRATEGY_NAME
-        && assumed::is_strategy_listed_as_assumed(root)
+        && assumed::is_upgrade_strategy_guessed(root)
         && !any_pool_lists_its_nodes(root);
     if !is_guess && custom_catalog.find_strategy(old_strategy).is_ok_and(|strategy| strategy.hides_etcd) {
         set_managed_provider_if_unset(root, old_strategy);

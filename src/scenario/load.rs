@@ -130,7 +130,7 @@ impl Scenario {
     /// `strategy` table.
     pub(crate) fn build_upgrade_tool(&self) -> Box<dyn Actor> {
         let per_pool =
-            self.pool_strategies.as_ref().and_then(|pools| pools.build_per_pool_upgrade_actor(&self.strategy));
+            self.pool_strategies.as_ref().and_then(|pools| pools.build_per_pool_upgrade_tool(&self.strategy));
         let tool = per_pool
             .or_else(|| self.build_runbook_executor())
             .unwrap_or_else(|| self.strategy.build_single_version_upgrader());

@@ -17,7 +17,7 @@ use super::upgrade::pool_strategy::PoolStrategies;
 use super::upgrade::strategy::SelectedStrategy;
 use super::upgrade::{fault, intermediate_versions, objective, probe, strategy};
 use super::workload::parsed::ParsedApp;
-use super::workload::workload_limit::workload_max_exposed_limits;
+use super::workload::workload_limit::workload_time_at_risk_limits;
 use super::workload::{app, network, operators, pdb, rollout, traffic, webhook};
 use super::{Extensions, Limits, ObjectName, checks};
 use crate::base::{Collect, IdVec, Span};
@@ -25,7 +25,7 @@ use crate::config::quantity::{is_label, label_of};
 use crate::config::{Diagnostics, Reader, Table};
 use crate::strategy::checks::skew::SkewPolicy;
 use crate::strategy::delivery::Rollout;
-use crate::strategy::hops::version_steps_within_skew;
+use crate::strategy::hops::upgrade_path_within_skew;
 use crate::strategy::rebalancing::ZoneRebalancer;
 use crate::strategy::runbook::Runbook;
 use crate::world::behaviour::etcd::of_kubernetes;
@@ -146,7 +146,7 @@ pub(super) fn read_scenario_tables(
         layout: Arc::new(layout),
         object_names: objects,
         accepted_findings: accepted,
-        time_at_risk_limits: workload_max_exposed_limits(&apps, objectives.without_faults.max_exposed, problems),
+        time_at_risk_limits: workload_time_at_risk_limits(&apps, objectives.without_faults.max_exposed, problems),
         roles: apps.iter().map(|app| app.role).collect(),
         strategy,
         runbook: None,
@@ -234,7 +234,7 @@ impl<'a> ReadContext<'a> {
             intermediate_versions::check_etcd_upgrade(self, plane, target);
         }
         if versions.len() > 1 && !strategy.is_runbook_strategy() {
-            strategy.goals = version_steps_within_skew(plane.from, &versions, strategy.hops.jump.then_some(skew));
+            strategy.goals = upgrade_path_within_skew(plane.from, &versions, strategy.hops.jump.then_some(skew));
         }
     }
 

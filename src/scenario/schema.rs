@@ -10,26 +10,26 @@ use super::platform::control_plane_records::{
 use super::platform::layout::schema as layout;
 use super::platform::pool::{MAX_NODE_PRICE_PER_HOUR, PRICE_PER_HOUR_KEY};
 use super::platform::pool_records::{CLOUD_SETTINGS_TABLE, INSTANCE_PRESETS, NODE_GROUP_PRESETS, NODE_POOL_TABLE};
-use super::settings::section::{PresetCatalog, TableDefinition};
+use super::settings::section::{PresetCatalog, TomlTableDefinition};
 use super::upgrade::objective::{
-    MAX_FAULTS_WITH_PASS_CRITERIA, PASS_CRITERIA_TABLE, SIMULATION_LIMITS_TABLE, UPGRADE_TIME_LIMIT_TABLE,
+    MAX_FAULT_COUNT_IN_PASS_CRITERIA, PASS_CRITERIA_TABLE, SIMULATION_LIMITS_TABLE, UPGRADE_TIME_LIMIT_TABLE,
 };
 use super::upgrade::probe::{
-    LOAD_BALANCER_TARGET_KEYWORD, PROBE_ALL_CONTROL_PLANES_KEYWORD, PROBE_KINDS_BY_NAME, SYNTHETIC_PROBE_TABLE,
+    PROBE_KINDS_BY_NAME, PROBE_TARGET_ALL_CONTROL_PLANE_NODES, PROBE_TARGET_LOAD_BALANCER, SYNTHETIC_PROBE_TABLE,
 };
 use super::workload::app_records::{
-    CONTAINER_PROBE_TABLE, HPA_TABLE, INGRESS_CONTROLLER_PRESETS, RELEASE_DEFECT_TABLE, SIDECAR_TABLE, VOLUME_TABLE,
+    BAD_APP_VERSION_TABLE, CONTAINER_PROBE_TABLE, HPA_TABLE, INGRESS_CONTROLLER_PRESETS, SIDECAR_TABLE, VOLUME_TABLE,
     WORKLOAD_TABLE,
 };
 use super::workload::network_records::{
-    CLIENT_ADDRESS_CACHE_TABLE, DNS_QUERIES_TABLE, L2_ANNOUNCEMENT_PRESETS, LAMEDUCK_PERIOD_TABLE,
+    CLIENT_ADDRESS_CACHE_TABLE, DNS_QUERIES_TABLE, L2_ANNOUNCEMENT_PRESETS, POST_SIGTERM_SERVING_KEYS,
 };
 use super::workload::pdb::PDB_TABLE;
 use super::workload::rollout_records::{
     DAEMON_SET_ROLLOUT_TABLE, DEPLOYMENT_ROLLOUT_TABLE, STATEFUL_SET_ROLLOUT_TABLE,
 };
 use super::workload::service_balancer_records::SERVICE_LOAD_BALANCER_PRESETS;
-use super::workload::traffic_records::{CLIENT_GROUP_TABLE, PERIODIC_RATE_VARIATION_TABLE};
+use super::workload::traffic_records::{CLIENT_GROUP_TABLE, REQUEST_RATE_CYCLE_TABLE};
 use super::workload::webhook::WEBHOOK_TABLE;
 use super::workload::{network, operators};
 use crate::base::Collect;
@@ -87,7 +87,7 @@ fn set_schema_keyword(schema: &mut Json, key: &str, value: Json) {
     }
 }
 
-fn section_json_schema(section: &TableDefinition, extra_properties: &[(&str, Json)], required: &[&str]) -> Json {
+fn section_json_schema(section: &TomlTableDefinition, extra_properties: &[(&str, Json)], required: &[&str]) -> Json {
     let mut all = json_schema_properties(section.entry);
     for optional in section.optionals {
         for (key, mut inner) in json_schema_properties(&optional.entry) {
@@ -252,7 +252,7 @@ fn workload_table_schema() -> Json {
         ("liveness", probe()),
         ("startup", probe()),
         ("rollout", json!({ "type": "object", "anyOf": rollouts })),
-        ("flaw", section_json_schema(&RELEASE_DEFECT_TABLE, &[], &[])),
+        ("flaw", section_json_schema(&BAD_APP_VERSION_TABLE, &[], &[])),
         ("router", preset_key_json_schema(&INGRESS_CONTROLLER_PRESETS, &["none"])),
         ("volume", allow_none_keyword(section_json_schema(&VOLUME_TABLE, &[], &[]))),
         ("pdb", allow_none_keyword(pdb_schema(&[], &[]))),
@@ -271,9 +271,9 @@ fn workload_table_schema() -> Json {
         ("traffic", groups),
         ("uses_apis", json!({ "type": "array", "items": { "enum": removed } })),
     ]);
-    let lameduck = json_schema_properties(LAMEDUCK_PERIOD_TABLE.entry);
+    let lameduck = json_schema_properties(POST_SIGTERM_SERVING_KEYS.entry);
     more.extend(
-        LAMEDUCK_PERIOD_TABLE.entry.settings.iter().map(|setting| (setting.key, lameduck[setting.key].clone())),
+        POST_SIGTERM_SERVING_KEYS.entry.settings.iter().map(|setting| (setting.key, lameduck[setting.key].clone())),
     );
     let mut schema = section_json_schema(&WORKLOAD_TABLE, &more, &[]);
     for (keyword, decided) in rollout_schema_by_workload_kind() {
@@ -312,7 +312,7 @@ fn client_group_schema() -> Json {
             ("from", from),
             ("via", via),
             ("steps", steps),
-            ("wave", allow_none_keyword(section_json_schema(&PERIODIC_RATE_VARIATION_TABLE, &[], &[]))),
+            ("wave", allow_none_keyword(section_json_schema(&REQUEST_RATE_CYCLE_TABLE, &[], &[]))),
             ("dns_queries", allow_none_keyword(section_json_schema(&DNS_QUERIES_TABLE, &[], &[]))),
             ("address_cache", allow_none_keyword(section_json_schema(&CLIENT_ADDRESS_CACHE_TABLE, &[], &[]))),
         ],
@@ -464,7 +464,7 @@ fn probe_table_schema() -> Json {
     let kinds = PROBE_KINDS_BY_NAME.map(|(name, _)| name);
     let target = json!({
         "type": "string",
-        "pattern": format!("^({PROBE_ALL_CONTROL_PLANES_KEYWORD}|{LOAD_BALANCER_TARGET_KEYWORD}|master-[1-9][0-9]*)$"),
+        "pattern": format!("^({PROBE_TARGET_ALL_CONTROL_PLANE_NODES}|{PROBE_TARGET_LOAD_BALANCER}|master-[1-9][0-9]*)$"),
         "description": "Target of the synthetic probe: all control-plane nodes (each-member), one of them (such as \
             master-1), or the API load balancer (load-balancer).",
     });
@@ -487,7 +487,7 @@ fn objective_schema() -> Json {
     let faults = json!({
         "type": "object",
         "description": "Downtime limits for runs with injected faults, keyed by the number of faults.",
-        "propertyNames": { "pattern": format!("^[1-{MAX_FAULTS_WITH_PASS_CRITERIA}]$") },
+        "propertyNames": { "pattern": format!("^[1-{MAX_FAULT_COUNT_IN_PASS_CRITERIA}]$") },
         "additionalProperties": with_faults,
     });
     let max_duration = section_json_schema(&UPGRADE_TIME_LIMIT_TABLE, &[], &[])["properties"]["max_duration"].clone();

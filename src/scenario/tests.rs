@@ -45,8 +45,8 @@ fn parse_with_overrides(arguments: &[&str]) -> Result<Scenario, ScenarioError> {
 
 #[test]
 fn every_setting_definition_is_valid() {
-    use super::settings::section::TableDefinition;
-    let sections: Vec<&TableDefinition> = [
+    use super::settings::section::TomlTableDefinition;
+    let sections: Vec<&TomlTableDefinition> = [
         &control_plane_records::CONTROL_PLANE_TABLE,
         &control_plane_records::API_SERVER_TABLE,
         &control_plane_records::CONTROLLER_MANAGER_TABLE,
@@ -61,8 +61,8 @@ fn every_setting_definition_is_valid() {
         &PDB_TABLE,
         &app_records::VOLUME_TABLE,
         &traffic_records::CLIENT_GROUP_TABLE,
-        &traffic_records::PERIODIC_RATE_VARIATION_TABLE,
-        &network_records::LAMEDUCK_PERIOD_TABLE,
+        &traffic_records::REQUEST_RATE_CYCLE_TABLE,
+        &network_records::POST_SIGTERM_SERVING_KEYS,
         &network_records::DNS_QUERIES_TABLE,
         &network_records::CLIENT_ADDRESS_CACHE_TABLE,
         &objective::PASS_CRITERIA_TABLE,

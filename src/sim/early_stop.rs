@@ -86,7 +86,7 @@ impl FaultFreeReference {
 
 /// Whether a violation can be trusted in a run that was stopped early. That is so if it records something that already
 /// happened, such as a lost request.
-fn violation_survives_early_stop(violation: &Reason) -> bool {
+fn is_violation_valid_after_early_stop(violation: &Reason) -> bool {
     [laws::ETCD_QUORUM, laws::NO_EXPOSURE, laws::NO_LOSS].contains(&violation.law.as_str())
 }
 
@@ -172,7 +172,7 @@ impl Simulation {
         let ended = self.finish(scenario, &UpgradeEnding::Completed, SimulationLimitReached::None)?;
         let told = match ended.outcome.verdict {
             Verdict::Holds => true,
-            Verdict::Refuted => ended.outcome.reasons.iter().all(violation_survives_early_stop),
+            Verdict::Refuted => ended.outcome.reasons.iter().all(is_violation_valid_after_early_stop),
             Verdict::Undecided => false,
         };
         Ok(told.then_some((ended, true)))

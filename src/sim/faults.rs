@@ -233,7 +233,7 @@ impl FaultInjector {
     }
 
     /// Whether a fault injection or repair is still scheduled, not counting randomly recurring faults.
-    pub(super) fn has_pending_inject_or_repair(&self) -> bool {
+    pub(super) fn has_pending_injection_or_repair(&self) -> bool {
         self.scheduled_count > 0
     }
 
@@ -282,7 +282,7 @@ impl FaultInjector {
             if self.states[index] == FaultState::AwaitingTrigger
                 && let Trigger::Phase { unit: wanted, phase: at, offset } = self.specs[index].trigger
                 && phase == at
-                && fault_trigger_matches_target(wanted, unit, world)
+                && is_fault_trigger_node_or_group(wanted, unit, world)
                 && self.trigger_progress_fraction(index).is_none()
             {
                 self.schedule_injection(index, event.at + offset, world);
@@ -363,7 +363,7 @@ fn new_fault_random_stream(earlier_faults: &[FaultSpec], spec: &FaultSpec, world
 }
 
 /// Whether `unit`, the node or node group being upgraded, is the one that a fault's trigger waits for (`wanted`).
-fn fault_trigger_matches_target(wanted: UpgradeUnitRef, unit: UpgradeUnit, world: &World) -> bool {
+fn is_fault_trigger_node_or_group(wanted: UpgradeUnitRef, unit: UpgradeUnit, world: &World) -> bool {
     match (wanted, unit) {
         (UpgradeUnitRef::Master(master), UpgradeUnit::Node(node)) => {
             world.cloud().instances()[node].master == Some(master)

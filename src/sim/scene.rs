@@ -97,7 +97,7 @@ impl NodeUpgradeStatus {
         pool.map_or(0, |pool| pool.index() + 1)
     }
 
-    pub(super) fn status_of(&self, pool: Option<PoolId>, slot: u32) -> Progress {
+    pub(super) fn node_status(&self, pool: Option<PoolId>, slot: u32) -> Progress {
         self.0[NodeUpgradeStatus::group_index(pool)].get(slot as usize).copied().unwrap_or(Progress::Ahead)
     }
 }
@@ -208,7 +208,7 @@ impl RunSnapshot<'_> {
             app: self.workload_and_leader_role_id(pod).unwrap_or(self.equivalence_class_ids[object.app]),
             ready: object.is_healthy(),
             elsewhere: elsewhere.min(MAX_COUNTED_OTHER_READY_PODS_OR_NODES),
-            progress: host.map_or(Progress::Ahead, |host| self.progress.status_of(host.pool, host.slot)),
+            progress: host.map_or(Progress::Ahead, |host| self.progress.node_status(host.pool, host.slot)),
             neighbours: match (self.run.world.spec().apps[object.app].volume.is_some(), object.node) {
                 (true, Some(node)) => self.other_ready_nodes_in_pool_zone(node),
                 _ => MAX_COUNTED_OTHER_READY_PODS_OR_NODES,
@@ -237,7 +237,7 @@ impl RunSnapshot<'_> {
         apps.dyn_sort();
         apps.dedup();
         let (progress, neighbours) =
-            (self.progress.status_of(Some(pool), slot), self.other_ready_nodes_in_pool_zone(*node));
+            (self.progress.node_status(Some(pool), slot), self.other_ready_nodes_in_pool_zone(*node));
         FaultTargetState::Machine { group: pool, neighbours, progress, elsewhere: fewest, apps }
     }
 
@@ -257,7 +257,7 @@ impl RunSnapshot<'_> {
         let leads = world.etcd().leader().is_some_and(|(leader, _)| leader == master);
         let others = world.control_plane_replicas().filter(|other| *other != master);
         FaultTargetState::Master {
-            progress: self.progress.status_of(None, master.0),
+            progress: self.progress.node_status(None, master.0),
             leads: [leads, holds(Component::ControllerManager), holds(Component::Scheduler)],
             others: others.filter(|other| world.etcd().serves(*other)).count() as u32,
         }

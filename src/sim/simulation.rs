@@ -131,12 +131,12 @@ struct ObjectNameHashes {
 }
 
 /// Resolves object IDs to stable names for the run's digest (the hash of its trace events).
-struct DigestNameResolver<'a> {
+struct TraceHashNameResolver<'a> {
     world: &'a World,
     hashes: &'a ObjectNameHashes,
 }
 
-impl StableNames for DigestNameResolver<'_> {
+impl StableNames for TraceHashNameResolver<'_> {
     fn pod(&self, pod: PodId) -> Name {
         self.world.store().pods().name(pod)
     }
@@ -298,7 +298,7 @@ impl Simulation {
             if self.actors.has_background_work_pending() { MAX_AUTOSCALER_OR_AUTO_REPAIR_CYCLE } else { Span::ZERO };
         let given_up =
             self.statistics.last_progress.max(self.faults.last_injection_or_repair_at()) + self.stall_timeout + others;
-        let waits = !self.actors.is_upgrade_tool_or_rollout_waiting() && !self.faults.has_pending_inject_or_repair();
+        let waits = !self.actors.is_upgrade_tool_or_rollout_waiting() && !self.faults.has_pending_injection_or_repair();
         (waits && next_event_time > given_up)
             .then(|| (now.max(given_up), UpgradeEnding::Stalled(self.actors.describe_upgrade_blocker(&self.world))))
     }
@@ -376,7 +376,7 @@ impl Simulation {
         let is_recorded = self.recorder.is_some() && !record::is_routine_kube_proxy_sync(&facts, &self.world);
         for fact in &facts {
             let observed = ObservedEvent { at: now, event, fact: *fact };
-            self.digest.hear(&observed, &DigestNameResolver { world: &self.world, hashes: &self.name_hashes });
+            self.digest.hear(&observed, &TraceHashNameResolver { world: &self.world, hashes: &self.name_hashes });
             self.invariants.hear(&observed, self.world.store()).map_err(|broken| self.self_check_error(broken))?;
             self.statistics.hear(&observed, self.world.store(), &self.pdb_requirements);
             if let Some(harms) = &mut self.impact_tracker {

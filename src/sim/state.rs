@@ -124,7 +124,7 @@ fn ready_pods_per_node_by_workload(run: &Simulation) -> impl Iterator<Item = Upg
         nodes.extend(pods.filter(|pod| pod.is_healthy()).filter_map(|pod| pod.node));
         nodes.sort_unstable();
         let host =
-            |pods: &[NodeId]| (reached.status_of(machines[pods[0]].pool, machines[pods[0]].slot), pods.len() as u32);
+            |pods: &[NodeId]| (reached.node_status(machines[pods[0]].pool, machines[pods[0]].slot), pods.len() as u32);
         let mut hosts: UpgradeStatusAndReadyPodsPerNode = nodes.chunk_by(NodeId::eq).map(host).collect::<Vec<_>>();
         hosts.sort_unstable();
         hosts

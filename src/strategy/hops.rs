@@ -31,12 +31,12 @@ pub fn check_upgrade_path(from: Version, hops: &[Version]) -> Result<(), Version
 /// `jump` is true, workers skip versions: they are upgraded only when the next step would violate the version skew
 /// policy, and at the end.
 pub fn goals(from: Version, hops: &[Version], jump: bool) -> Vec<TargetVersions> {
-    version_steps_within_skew(from, hops, jump.then_some(SkewPolicy::Kubernetes))
+    upgrade_path_within_skew(from, hops, jump.then_some(SkewPolicy::Kubernetes))
 }
 
 /// Returns the control-plane and worker versions of each step of a multi-version upgrade, like [`goals`]. Workers skip
 /// as many minor versions as `worker_skew_policy` allows.
-pub(crate) fn version_steps_within_skew(
+pub(crate) fn upgrade_path_within_skew(
     from: Version,
     control_plane_versions: &[Version],
     worker_skew_policy: Option<SkewPolicy>,

@@ -90,7 +90,7 @@ const fn kops_tool(strategy: &'static StrategyEntry, release: KopsReleaseBehavio
 pub(crate) static PER_POOL_UPGRADE_TOOLS: &[PerPoolUpgradeTool] = &[
     kops_tool(&kops::KOPS, KopsReleaseBehavior::SINCE_KOPS_1_32),
     kops_tool(&kops::KOPS_1_30, KopsReleaseBehavior::KOPS_1_24_TO_1_30),
-    kops_tool(&kops::KOPS_1_15, KopsReleaseBehavior::OF_KOPS_1_15),
+    kops_tool(&kops::KOPS_1_15, KopsReleaseBehavior::KOPS_1_15_RELEASE),
     kops_tool(&kops::KOPS_2018, KopsReleaseBehavior::KOPS_1_9_TO_1_12),
     tool_built_from_upgrade_plan(
         &eks_managed::EKS_MANAGED,

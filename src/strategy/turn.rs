@@ -77,7 +77,7 @@ impl<'a, 'r> ActorTurn<'a, 'r> {
     }
     /// If exactly one API response has just arrived and it is a 429 (an eviction blocked by a PodDisruptionBudget),
     /// returns the ID of its request.
-    pub(super) fn id_if_only_response_is_pdb_denial(&self) -> Option<u32> {
+    pub(super) fn sole_pdb_denied_request_id(&self) -> Option<u32> {
         if let [CommandResponse { order, result: Err(ApiError::TooManyRequests) }] = self.command_results {
             Some(*order)
         } else {
@@ -94,7 +94,7 @@ impl<'a, 'r> ActorTurn<'a, 'r> {
         SubtaskWakeups::new(wait, std::mem::replace(&mut self.orders.blocked, blocked))
     }
     /// Runs `action` with a view of the cluster in which the Kubernetes versions to upgrade to are `goal`.
-    pub(super) fn with_upgrade_goal<R>(
+    pub(super) fn with_target_versions<R>(
         &mut self,
         goal: TargetVersions,
         action: impl FnOnce(&mut ActorTurn<'_, '_>) -> R,

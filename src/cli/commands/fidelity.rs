@@ -12,7 +12,7 @@ use rollproof::report::{fidelity_plot, fidelity_text, json};
 
 use crate::cli::args::{Args, FidelityArgs};
 use crate::cli::exit::{Exit, Failure};
-use crate::cli::output::progress::CountProgress;
+use crate::cli::output::progress::CountProgressBar;
 use crate::cli::output::result;
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::{OutputDir, read_text};
@@ -41,7 +41,7 @@ pub(crate) fn run_fidelity_command(
         let help = "omit --only, or pass other files with --measured";
         return Err(Failure::with_help("there are no measurements for the selected experiment", help));
     }
-    let progress = CountProgress::new("simulating", terminal.shows_progress());
+    let progress = CountProgressBar::new("simulating", terminal.shows_progress());
     let jobs = options.jobs.unwrap_or_default() as usize;
     let on_progress = |done, total| progress.set_progress(done, total);
     let stop = Some(terminal.interrupt().flag());

@@ -67,7 +67,7 @@ fn grade_student_dir(
         None => {
             print_grading_notes(dir, &lab, lab_argument.is_none(), terminal);
             let submission = student_dir::read_submission(dir, &lab)?;
-            LabGrader::with_counterexamples(terminal.interrupt().flag()).grade(&lab, &submission)?
+            LabGrader::new_explaining_failures(terminal.interrupt().flag()).grade(&lab, &submission)?
         }
     };
     terminal.print(&match format {
@@ -109,7 +109,7 @@ fn show_hint(
     // Choose the lab's next hint, or its last hint again if the student has seen them all.
     let hint_count = lab.hints.len();
     let number = (student_dir::hints_used(dir, &lab) + 1).min(hint_count);
-    let hint = number.checked_sub(1).map(|index| lab_text::hint_with_edits(&lab.hints[index]));
+    let hint = number.checked_sub(1).map(|index| lab_text::format_lab_hint(&lab.hints[index]));
     terminal.print(&match (format, &hint) {
         (OutputFormat::Text, Some(text)) => lab_text::hint((number, hint_count), text, terminal.color_and_width()),
         (OutputFormat::Text, None) => "This lab has no hints.\n".to_owned(),

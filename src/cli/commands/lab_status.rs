@@ -18,7 +18,7 @@ use crate::cli::args::OutputFormat;
 use crate::cli::exit::Failure;
 use crate::cli::input::lab_folder::{self, file_name, sorted_visible_paths};
 use crate::cli::input::student_dir::{self, ClaimedLabIdentity};
-use crate::cli::output::progress::CountProgress;
+use crate::cli::output::progress::CountProgressBar;
 use crate::cli::output::terminal::Terminal;
 
 /// Maximum number of directory levels below a student's directory that are searched for lab exercises.
@@ -47,7 +47,7 @@ pub(super) fn print_class_progress(
         lab_folder::all_or_errors(arguments.iter().map(|argument| lab_folder::labs_named_by(argument)))?.concat();
     lab_folder::ensure_distinct_lab_names(&labs)?;
     let submissions = find_student_submissions(dir)?;
-    let bar = CountProgress::new("checking lab directories", terminal.shows_progress());
+    let bar = CountProgressBar::new("checking lab directories", terminal.shows_progress());
     let mut grader = LabGrader::new_pass_fail_only(terminal.interrupt().flag());
     let mut rows = Vec::new();
     for one in &submissions {

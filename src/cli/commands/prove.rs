@@ -29,7 +29,7 @@ use crate::cli::exit::{Exit, Failure, unknown_name_help};
 use crate::cli::input::source::{self, load_scenario};
 use crate::cli::output::progress::StageProgress;
 use crate::cli::output::result;
-use crate::cli::output::stages::{JournalThatAnnouncesCounterexample, ProofProgressBarTotals};
+use crate::cli::output::stages::{JournalWithFailureNotice, ProofProgressBarTotals};
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::{OutputDir, write_extra_formats};
 use crate::cli::storage::journal::{FileJournal, StoredRunBatch};
@@ -212,7 +212,7 @@ fn run_proof_search(
         let (stage_name, done, total) = stages.adjust_progress_to_runs_needed(stage_name, done, total);
         progress.set_stage_progress(stage_name, done, total);
     };
-    let journal = &mut JournalThatAnnouncesCounterexample { journal, progress_bar: &progress };
+    let journal = &mut JournalWithFailureNotice { journal, progress_bar: &progress };
     let (started_at, interrupt) = (Instant::now(), terminal.interrupt());
     let is_over_budget =
         || !interrupt.is_set() && options.time_budget.is_some_and(|budget| started_at.elapsed() >= budget);

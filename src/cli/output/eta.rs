@@ -6,7 +6,7 @@ use std::time::Duration;
 /// The remaining time is estimated only from a period of at least this length.
 const MIN_TIME_FOR_ETA: Duration = Duration::from_secs(3);
 /// The remaining time is estimated only from at least this many completed units of work, such as simulation runs.
-const MIN_ITEMS_FOR_ETA: u64 = 16;
+const MIN_DONE_COUNT_FOR_ETA: u64 = 16;
 
 /// Estimates a task's remaining time from how many units of work, such as simulation runs, it has completed over time.
 ///
@@ -37,7 +37,7 @@ impl EtaEstimator {
         let (time, items_done) =
             (self.latest_sample.0.checked_sub(*since)?, self.latest_sample.1.checked_sub(*before)?);
         let items_left = total.checked_sub(self.latest_sample.1)?;
-        let has_enough_data = time >= MIN_TIME_FOR_ETA && items_done >= MIN_ITEMS_FOR_ETA && items_left > 0;
+        let has_enough_data = time >= MIN_TIME_FOR_ETA && items_done >= MIN_DONE_COUNT_FOR_ETA && items_left > 0;
         has_enough_data
             .then(|| Duration::from_secs_f64((time.as_secs_f64() * items_left as f64 / items_done as f64).min(1e9)))
     }

@@ -41,16 +41,16 @@ pub(crate) fn with_progress_bar<R>(
 }
 
 /// A progress bar for a known number of tasks, such as simulation runs. Any thread can update it.
-pub(crate) struct CountProgress {
+pub(crate) struct CountProgressBar {
     bar: ProgressBar,
 }
 
-impl CountProgress {
-    pub(crate) fn new(label: &'static str, is_visible: bool) -> CountProgress {
+impl CountProgressBar {
+    pub(crate) fn new(label: &'static str, is_visible: bool) -> CountProgressBar {
         let bar = if is_visible { bar_on_stderr() } else { ProgressBar::hidden() };
         set_template(&bar, "{msg} [{bar:40}] {pos} of {len} ({elapsed} elapsed)");
         bar.set_message(label);
-        CountProgress { bar }
+        CountProgressBar { bar }
     }
 
     pub(crate) fn set_progress(&self, done: u64, total: u64) {
@@ -59,7 +59,7 @@ impl CountProgress {
     }
 }
 
-impl Drop for CountProgress {
+impl Drop for CountProgressBar {
     fn drop(&mut self) {
         self.bar.finish_and_clear();
     }

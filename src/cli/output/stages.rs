@@ -52,12 +52,12 @@ impl ProofProgressBarTotals {
 
 /// Wraps the file in which `rollproof prove` saves completed runs. Shows a message below the progress bar as soon as a
 /// failing run is saved.
-pub(crate) struct JournalThatAnnouncesCounterexample<'a> {
+pub(crate) struct JournalWithFailureNotice<'a> {
     pub(crate) journal: &'a mut dyn Journal,
     pub(crate) progress_bar: &'a StageProgress,
 }
 
-impl JournalThatAnnouncesCounterexample<'_> {
+impl JournalWithFailureNotice<'_> {
     fn notify_if_refuted(&self, tally: &RunTotals) {
         if let Some(first) = &tally.first {
             self.progress_bar.show_message_below_bar_once(|| counterexample_notice(first));
@@ -65,7 +65,7 @@ impl JournalThatAnnouncesCounterexample<'_> {
     }
 }
 
-impl Journal for JournalThatAnnouncesCounterexample<'_> {
+impl Journal for JournalWithFailureNotice<'_> {
     fn known(&self, batch: &str) -> Option<RunTotals> {
         let known = self.journal.known(batch);
         known.iter().for_each(|tally| self.notify_if_refuted(tally));

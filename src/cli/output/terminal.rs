@@ -56,7 +56,7 @@ impl Terminal {
 
     /// Prints a text report, or only its verdict with `--quiet`.
     pub(crate) fn print_report(&mut self, page: &str) -> Result<(), Failure> {
-        self.print(if self.quiet { leading_verdict_of_report(page) } else { page })
+        self.print(if self.quiet { verdict_lines_of_report(page) } else { page })
     }
 
     /// Prints a line, wrapped to the terminal's width with indented continuation lines.
@@ -93,7 +93,7 @@ impl Terminal {
 }
 
 /// The verdict of a text report: its first line and any continuation lines, which are indented by four spaces.
-fn leading_verdict_of_report(report_text: &str) -> &str {
+fn verdict_lines_of_report(report_text: &str) -> &str {
     let lines = report_text.split_inclusive('\n').enumerate();
     let own = lines.take_while(|(index, line)| *index == 0 || line.starts_with("    "));
     &report_text[..own.map(|(_, line)| line.len()).sum()]
@@ -149,11 +149,11 @@ mod tests {
     #[test]
     fn report_verdict_is_the_first_line_and_its_continuation_lines() {
         assert_eq!(
-            leading_verdict_of_report("✗ REFUTED: it\n    is lost\n  plan: kops\n    more\n"),
+            verdict_lines_of_report("✗ REFUTED: it\n    is lost\n  plan: kops\n    more\n"),
             "✗ REFUTED: it\n    is lost\n"
         );
-        assert_eq!(leading_verdict_of_report("✓ HOLDS\n\n    so\n"), "✓ HOLDS\n");
-        assert_eq!(leading_verdict_of_report(""), "");
+        assert_eq!(verdict_lines_of_report("✓ HOLDS\n\n    so\n"), "✓ HOLDS\n");
+        assert_eq!(verdict_lines_of_report(""), "");
     }
 
     #[test]

@@ -212,7 +212,7 @@ impl<T> MergedShards<T> {
             return Ok(self.results);
         }
         if let Some(ProgramAndModelVersion { model, program }) =
-            older_version_if_requests_match(&self.request_key, request_key)
+            older_version_of_same_command(&self.request_key, request_key)
         {
             let program = program.map(|number| number.to_string()).join(".");
             terminal.print_note(&format!(
@@ -241,7 +241,7 @@ struct ProgramAndModelVersion {
 
 /// Compares two JSON descriptions of a command. If they differ only in that `stored_request` comes from an older
 /// rollproof version, returns that version.
-fn older_version_if_requests_match(stored_request: &str, current_request: &str) -> Option<ProgramAndModelVersion> {
+fn older_version_of_same_command(stored_request: &str, current_request: &str) -> Option<ProgramAndModelVersion> {
     let split = |request: &str| {
         let mut fields = serde_json::from_str::<Map<String, Value>>(request).ok()?;
         let model = fields.remove("model")?.as_str()?.parse().ok()?;

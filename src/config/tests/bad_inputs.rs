@@ -366,7 +366,7 @@ fn deeply_nested_input_is_an_error_not_a_stack_overflow() {
 }
 
 #[test]
-fn input_at_every_nesting_limit_is_dropped_without_a_stack_overflow() {
+fn deeply_nested_input_is_deallocated_without_a_stack_overflow() {
     // The TOML parser allows at most 80 nested brackets. Use dotted keys to nest tables deeper than that: each `{ a.b.c
     // = ` adds three levels with one bracket.
     let levels = |n: usize| format!("{}1{}", "{ a.b.c = ".repeat(n), " }".repeat(n));

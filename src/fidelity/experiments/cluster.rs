@@ -49,7 +49,7 @@ fn measurement_names_k8s_version(params: &ParamReader<'_>) -> bool {
 
 /// Returns a scenario override that makes each drain command take 40 to 80 ms, as on the real Kubernetes 1.36.2
 /// cluster. It was calibrated from the time until the first pod deletion. `None` if the measurement names no version.
-pub(super) fn slower_drain_commands_override(params: &ParamReader<'_>) -> Option<String> {
+pub(super) fn drain_command_latency_override(params: &ParamReader<'_>) -> Option<String> {
     measurement_names_k8s_version(params).then(|| "strategy.command_time={uniform=[\"40ms\",\"80ms\"]}".to_owned())
 }
 

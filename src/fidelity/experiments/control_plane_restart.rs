@@ -33,7 +33,7 @@ pub(super) static EXPERIMENT: Experiment = Experiment {
 };
 
 /// A failed write sent up to this many seconds before a node's restart is attributed to that restart.
-const FAILED_WRITE_LEAD_BEFORE_RESTART_SECS: f64 = 1.0;
+const FAILED_WRITE_ATTRIBUTION_MARGIN_SECS: f64 = 1.0;
 /// Latency in seconds above which a write to the Kubernetes API counts as slow.
 const SLOW_API_WRITE_LATENCY_SECS: f64 = 0.5;
 
@@ -163,12 +163,12 @@ fn append_failed_write_metrics(failed: &[FailedApiWrite], restart_starts: &[f64]
         // A restart's failed writes end where those of the next restart begin. The last restart has no such bound.
         let end = restart_starts
             .get(restart_index + 1)
-            .map_or(f64::INFINITY, |next| next - FAILED_WRITE_LEAD_BEFORE_RESTART_SECS);
+            .map_or(f64::INFINITY, |next| next - FAILED_WRITE_ATTRIBUTION_MARGIN_SECS);
         let sent = || {
             let within = failed
                 .iter()
                 .map(|(sent, _)| *sent)
-                .filter(|sent| (begin - FAILED_WRITE_LEAD_BEFORE_RESTART_SECS..end).contains(sent));
+                .filter(|sent| (begin - FAILED_WRITE_ATTRIBUTION_MARGIN_SECS..end).contains(sent));
             within.map(|sent| sent - begin)
         };
         let of = format!("m{}: ", restart_index + 1);

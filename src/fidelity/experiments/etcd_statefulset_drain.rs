@@ -27,7 +27,7 @@ const MIN_ETCD_WRITE_OUTAGE_SECS: f64 = 1.0;
 
 /// Measurement parameters that only record how the experiment was set up. The simulated scenario has the same fixed
 /// values.
-const DESCRIPTIVE_ONLY_PARAM_NAMES: [&str; 21] = [
+const IGNORED_MEASUREMENT_PARAMS: [&str; 21] = [
     "replicas",
     "heartbeat_ms",
     "election_ms",
@@ -52,7 +52,7 @@ const DESCRIPTIVE_ONLY_PARAM_NAMES: [&str; 21] = [
 ];
 
 fn scenario_for_measurement(params: &ParamReader<'_>, _: &Measurement) -> ExperimentScenario {
-    DESCRIPTIVE_ONLY_PARAM_NAMES.iter().for_each(|key| _ = params.has(key));
+    IGNORED_MEASUREMENT_PARAMS.iter().for_each(|key| _ = params.has(key));
     let overrides = vec![
         cluster::duration_override("app.etcd.start_up", params.duration("start_sleep_secs", Span::secs(5))),
         format!("app.etcd.traffic.load.rps={}", params.count("rps", 10, 1, 10_000)),

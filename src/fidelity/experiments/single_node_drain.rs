@@ -28,7 +28,7 @@ pub(super) static EXPERIMENT: Experiment = Experiment {
 
 fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement) -> ExperimentScenario {
     let (mut overrides, client_stop) = cluster::workload_and_client_overrides(params, measurement);
-    overrides.extend(cluster::slower_drain_commands_override(params));
+    overrides.extend(cluster::drain_command_latency_override(params));
     // If a measurement names no node, or `w1`, the pods ran on the first worker. The simulator may schedule them on
     // another node, so drain the node with the most pods.
     let nodes = match params.text("node") {

@@ -33,14 +33,14 @@ pub(super) const AWS_NLB_ROLLING_RESTART_CASE: PublishedCase = PublishedCase {
     assumed: "the simulation assumes that two replicas with readiness gates serve 20 requests per second",
     scenario: LB_POD_RESTART_SCENARIO,
     variants: &[
-        PublishedVariant { name: "60 s", overrides: &[NLB_IP_PRESET_OVERRIDE, "app.web.pre_stop=\"60s\""] },
-        PublishedVariant { name: "150 s", overrides: &[NLB_IP_PRESET_OVERRIDE, "app.web.pre_stop=\"150s\""] },
+        PublishedVariant { name: "60 s", overrides: &[AWS_NLB_IP_TARGETS_OVERRIDE, "app.web.pre_stop=\"60s\""] },
+        PublishedVariant { name: "150 s", overrides: &[AWS_NLB_IP_TARGETS_OVERRIDE, "app.web.pre_stop=\"150s\""] },
     ],
     seeds: 10,
     figures: request_loss_and_outage_metrics,
     judge: judge_short_vs_long_prestop,
 };
-const NLB_IP_PRESET_OVERRIDE: &str = "app.web.load_balancer={ preset = \"nlb-ip\", readiness_gate = true }";
+const AWS_NLB_IP_TARGETS_OVERRIDE: &str = "app.web.load_balancer={ preset = \"nlb-ip\", readiness_gate = true }";
 
 pub(super) const GKE_INGRESS_POD_REPLACEMENT_CASE: PublishedCase = PublishedCase {
     name: "google-http-restart",

@@ -10,7 +10,7 @@ use crate::world::store::NodeReady;
 
 const WORKER_NODE_COUNT: f64 = 30.0;
 /// Accepted range for the fraction of workers that become NotReady, averaged over all runs.
-const ACCEPTED_NOT_READY_NODE_FRACTIONS: (f64, f64) = (0.2, 0.45);
+const ACCEPTED_NOT_READY_FRACTION_RANGE: (f64, f64) = (0.2, 0.45);
 /// Accepted range for the minutes until the last worker is Ready again.
 const ACCEPTED_NODE_RECOVERY_MINUTES: (f64, f64) = (13.0, 17.0);
 
@@ -54,13 +54,13 @@ fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison 
             least * 100.0,
             most * 100.0
         ),
-        fits: (ACCEPTED_NOT_READY_NODE_FRACTIONS.0..=ACCEPTED_NOT_READY_NODE_FRACTIONS.1).contains(&share)
+        fits: (ACCEPTED_NOT_READY_FRACTION_RANGE.0..=ACCEPTED_NOT_READY_FRACTION_RANGE.1).contains(&share)
             && sample.all_within(1, ACCEPTED_NODE_RECOVERY_MINUTES.0, ACCEPTED_NODE_RECOVERY_MINUTES.1),
         why: format!(
             "on average {:.0} to {:.0}% of worker nodes become NotReady, and in every run they recover after {:.0} \
              to {:.0} min",
-            ACCEPTED_NOT_READY_NODE_FRACTIONS.0 * 100.0,
-            ACCEPTED_NOT_READY_NODE_FRACTIONS.1 * 100.0,
+            ACCEPTED_NOT_READY_FRACTION_RANGE.0 * 100.0,
+            ACCEPTED_NOT_READY_FRACTION_RANGE.1 * 100.0,
             ACCEPTED_NODE_RECOVERY_MINUTES.0,
             ACCEPTED_NODE_RECOVERY_MINUTES.1
         ),

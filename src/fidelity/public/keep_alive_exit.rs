@@ -7,7 +7,7 @@ use crate::sim::FinishedRun;
 use crate::world::messages::fact::{Fact, LossCause};
 
 /// Accepted range for the fraction of requests that fail with a connection reset.
-const ACCEPTED_TCP_RESET_FRACTIONS: (f64, f64) = (0.000_1, 0.000_5);
+const ACCEPTED_TCP_RESET_RATE_RANGE: (f64, f64) = (0.000_1, 0.000_5);
 /// The published number of connection resets per terminated pod, and the factor by which the simulation may differ.
 const RESETS_PER_POD_AND_TOLERANCE_FACTOR: (f64, f64) = (52.0, 2.0);
 
@@ -39,7 +39,7 @@ fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison 
     let sample = &samples[0];
     let share = sample.sum_over_runs(1) / sample.sum_over_runs(0);
     let each = sample.sum_over_runs(1) / sample.sum_over_runs(3);
-    let ((low, high), (connections, factor)) = (ACCEPTED_TCP_RESET_FRACTIONS, RESETS_PER_POD_AND_TOLERANCE_FACTOR);
+    let ((low, high), (connections, factor)) = (ACCEPTED_TCP_RESET_RATE_RANGE, RESETS_PER_POD_AND_TOLERANCE_FACTOR);
     PublishedComparison {
         simulated: format!(
             "{:.0} connection resets (median) in {:.0} requests ({:.4}%), {each:.0} per terminated pod; another \

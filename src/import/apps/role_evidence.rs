@@ -46,7 +46,7 @@ const KNOWN_STATEFUL_SOFTWARE: [StatefulSoftwareMarkers; 2] = [
     },
 ];
 /// Words in the names of programs that accompany a database or message broker but keep none of its data.
-const STATELESS_HELPER_NAME_KEYWORDS: &str = "exporter proxy sqlproxy cloudsql pgbouncer pgpool pgcat proxysql haproxy \
+const NON_DATA_STORE_NAME_KEYWORDS: &str = "exporter proxy sqlproxy cloudsql pgbouncer pgpool pgcat proxysql haproxy \
     twemproxy mcrouter envoy router mongos gateway operator controller adapter admin ui console dashboard dashboards \
     express commander insight client cli agent injector webhook csi k8s template dataplane reloader connect connector \
     consumer producer bridge registry rest api backup";
@@ -56,7 +56,7 @@ const SINGLE_INSTANCE_APP_NAMES: &str = "jenkins grafana gitea forgejo vaultward
 /// Words in workload names that suggest a controller or scheduler, whose work a second replica would duplicate.
 const CONTROLLER_NAME_KEYWORDS: &str = "controller operator scheduler autoscaler cron beat celerybeat singleton";
 /// Words in the names of controllers that can safely run several replicas, such as ingress controllers and webhooks.
-const REQUEST_SERVING_CONTROLLER_KEYWORDS: &str = "ingress gateway admission webhook";
+const MULTI_REPLICA_CONTROLLER_KEYWORDS: &str = "ingress gateway admission webhook";
 /// Volume sources that only one node can mount for writing.
 const BLOCK_DEVICE_VOLUME_SOURCES: [&str; 6] =
     ["awsElasticBlockStore", "gcePersistentDisk", "azureDisk", "iscsi", "rbd", "fc"];
@@ -116,8 +116,8 @@ fn infer_role(app: &App<'_>, purposes: &[PortPurpose], lookup: &ObjectIndex<'_>)
 /// are the strongest evidence.
 fn role_from_known_stateful_software(app: &App<'_>) -> Option<InferredWorkloadRole> {
     let is_own = |container: &YamlRef<'_>| {
-        !name_contains_listed_word(image_name(*container), STATELESS_HELPER_NAME_KEYWORDS)
-            && !name_contains_listed_word(container.text_at("name").unwrap_or_default(), STATELESS_HELPER_NAME_KEYWORDS)
+        !name_contains_listed_word(image_name(*container), NON_DATA_STORE_NAME_KEYWORDS)
+            && !name_contains_listed_word(container.text_at("name").unwrap_or_default(), NON_DATA_STORE_NAME_KEYWORDS)
     };
     let containers = app.containers().filter(is_own);
     let by_image = |container: YamlRef<'_>| role_from_software_name(software_name_from_image(container), "the image");
@@ -153,7 +153,7 @@ fn software_name_from_image(container: YamlRef<'_>) -> &str {
 /// Infers a workload's role if `name` is that of a stateful product, such as a database. `name_source` says where the
 /// name was found, such as "the image".
 fn role_from_software_name(name: &str, name_source: &str) -> Option<InferredWorkloadRole> {
-    if name_contains_listed_word(name, STATELESS_HELPER_NAME_KEYWORDS) {
+    if name_contains_listed_word(name, NON_DATA_STORE_NAME_KEYWORDS) {
         return None;
     }
     let is_database =
@@ -208,11 +208,11 @@ fn reason_cannot_run_two_replicas(app: &App<'_>, is_behind_service: bool) -> Opt
     let strategy = |path| app.object.yaml.get("spec.strategy").and_then(|strategy| strategy.text_at(path));
     let names = || app.containers().map(image_name).chain([app.object.name]);
     let is_controller = names().any(|name| name_contains_listed_word(name, CONTROLLER_NAME_KEYWORDS))
-        && !names().any(|name| name_contains_listed_word(name, REQUEST_SERVING_CONTROLLER_KEYWORDS))
+        && !names().any(|name| name_contains_listed_word(name, MULTI_REPLICA_CONTROLLER_KEYWORDS))
         && !app.table.has_key("router");
     let single_instance = names().find(|name| {
         name_contains_listed_word(name, SINGLE_INSTANCE_APP_NAMES)
-            && !name_contains_listed_word(name, STATELESS_HELPER_NAME_KEYWORDS)
+            && !name_contains_listed_word(name, NON_DATA_STORE_NAME_KEYWORDS)
     });
     let election = leader_election_enabled(app);
     let reason = if strategy("type") == Some("Recreate") {

@@ -67,7 +67,7 @@ const UPGRADE_LIMIT_SETTING_TYPES: &[(&str, SettingValueType)] = &[
 ];
 /// The keys and value types of the upgrade limits that apply regardless of how many faults are injected. They are
 /// allowed in `[objective]`, but not in `[objective.faults.N]`.
-const TOP_LEVEL_UPGRADE_LIMIT_TYPES: &[(&str, SettingValueType)] =
+const UPGRADE_DURATION_LIMIT_KEY_TYPES: &[(&str, SettingValueType)] =
     &[("max_duration", SettingValueType::OrUnlimited(&POSITIVE_DURATION_VALUE_TYPE))];
 
 impl SettingValueType {
@@ -222,7 +222,7 @@ impl FactsParser<'_> {
 
     fn parse_upgrade_limits(&self, mut reader: Reader<'_>) -> Vec<TomlLine> {
         let mut rows = self.parse_keys_to_toml_lines(&mut reader, UPGRADE_LIMIT_SETTING_TYPES);
-        rows.extend(self.parse_keys_to_toml_lines(&mut reader, TOP_LEVEL_UPGRADE_LIMIT_TYPES));
+        rows.extend(self.parse_keys_to_toml_lines(&mut reader, UPGRADE_DURATION_LIMIT_KEY_TYPES));
         for (key, item) in reader.optional("faults").entries() {
             if !matches!(key.name.as_bytes(), [b'1'..=b'9']) {
                 let help = "use a number from 1 to 9, as in [objective.faults.1]";

@@ -1,6 +1,6 @@
 //! Classifies Kubernetes kinds by the role that they play in an import.
 
-use crate::import::syntax::unrendered::is_chart_or_template_installer;
+use crate::import::syntax::unrendered::deploys_chart_or_template;
 
 /// The API group of the documents that stand for Terraform resources. Their `kind` is the resource type.
 pub(crate) const TERRAFORM_PSEUDO_API_GROUP: &str = "terraform-show";
@@ -135,7 +135,7 @@ impl Kind {
             ("helm.toolkit.fluxcd.io", "HelmRelease")
             | ("kustomize.toolkit.fluxcd.io", "Kustomization")
             | ("argoproj.io", "Application" | "ApplicationSet") => Kind::ManifestGenerator,
-            _ if is_chart_or_template_installer(group, kind) => Kind::ManifestGenerator,
+            _ if deploys_chart_or_template(group, kind) => Kind::ManifestGenerator,
             ("kind.x-k8s.io", "Cluster") => Kind::LocalKindConfig,
             _ if is_kind_irrelevant_to_upgrades(group, kind) => Kind::Irrelevant,
             _ => Kind::Other,

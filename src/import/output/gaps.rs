@@ -30,7 +30,7 @@ pub(crate) enum UnsimulatedSubject<'a> {
     },
 }
 
-const NO_PODS_GAP_ID_PREFIX: &str = "no-pods";
+const PODLESS_SERVICE_ID_PREFIX: &str = "no-pods";
 
 /// A part of the input that is not simulated and could hide an upgrade failure. `L` is the type of its location: a
 /// [`Location`] while the scenario is built, and an optional `FILE:LINE` in the output.
@@ -60,7 +60,7 @@ impl Gap {
             UnsimulatedSubject::OperatorPods => format!("operator:{name}:{}", object.kind_name),
             UnsimulatedSubject::GatewayProxies => format!("gateway:{name}"),
             UnsimulatedSubject::PodlessService { namespace, service } => {
-                format!("{NO_PODS_GAP_ID_PREFIX}:{namespace}/{service}")
+                format!("{PODLESS_SERVICE_ID_PREFIX}:{namespace}/{service}")
             }
         };
         Gap { id: replace_shell_special_chars(&id), message, fix: fix.to_owned(), location: object.yaml.location() }
@@ -120,7 +120,7 @@ pub(crate) fn collect_unsimulated_inputs(
     filters: &ObjectFilter,
 ) -> Vec<GapWithFormattedLocation> {
     // `--selector` omits workloads on purpose but keeps their Services, so do not report those as having no pods.
-    let is_wanted = |gap: &&Gap| filters.selector.is_none() || !gap.id.starts_with(NO_PODS_GAP_ID_PREFIX);
+    let is_wanted = |gap: &&Gap| filters.selector.is_none() || !gap.id.starts_with(PODLESS_SERVICE_ID_PREFIX);
     let in_objects = tables.iter().flat_map(|table| &table.unsimulated_inputs).filter(is_wanted).cloned();
     let located =
         |Gap { id, message, fix, location }: Gap| Gap { id, message, fix, location: Some(location.format(file_names)) };

@@ -20,7 +20,7 @@ const UNHEALTHY_EVICTION_SINCE_K8S_MINOR: u16 = 27;
 const TOPOLOGY_SPREAD_SINCE_K8S_MINOR: u16 = 18;
 /// The first minor version that enables `nodeTaintsPolicy` by default. Source: kubernetes.io, Pod Topology Spread
 /// Constraints.
-const TAINTS_POLICY_SINCE_K8S_MINOR: u16 = 26;
+const NODE_TAINTS_POLICY_SINCE_K8S_MINOR: u16 = 26;
 /// The first minor version that enables `matchLabelKeys` in topology spread constraints by default. Source:
 /// kubernetes.io, Pod Topology Spread Constraints.
 const SPREAD_LABEL_KEYS_SINCE_K8S_MINOR: u16 = 27;
@@ -162,7 +162,7 @@ impl<'a> PatchPlanner<'_, 'a> {
     fn check_cluster_supports_fields(&self, fields: &FieldValues) -> Result<(), ManualChangeReason> {
         let minors = [
             ("unhealthyPodEvictionPolicy", UNHEALTHY_EVICTION_SINCE_K8S_MINOR),
-            ("nodeTaintsPolicy", TAINTS_POLICY_SINCE_K8S_MINOR),
+            ("nodeTaintsPolicy", NODE_TAINTS_POLICY_SINCE_K8S_MINOR),
         ];
         let mut needed = minors.into_iter().filter(|(name, _)| fields.iter().any(|(field, _)| field == name));
         needed.try_for_each(|(_, minor)| self.require_minor_version(minor))
@@ -191,7 +191,7 @@ impl<'a> PatchPlanner<'_, 'a> {
             CommentedEntry::new("topologyKey", key),
             CommentedEntry::new("whenUnsatisfiable", "DoNotSchedule"),
         ];
-        if self.oldest_version.at_least(1, TAINTS_POLICY_SINCE_K8S_MINOR) {
+        if self.oldest_version.at_least(1, NODE_TAINTS_POLICY_SINCE_K8S_MINOR) {
             fields.push(CommentedEntry::new("nodeTaintsPolicy", "Honor").with_comment(TAINTS_POLICY_PATCH_COMMENT));
         }
         let revisions = self.match_label_keys_entry(app, SPREAD_LABEL_KEYS_SINCE_K8S_MINOR);
@@ -224,7 +224,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         let note = "before Kubernetes 1.26, a topology spread constraint counts cordoned and tainted nodes, which can \
                     keep pods Pending.";
         Ok(PlannedEdits::for_object(app.object, edits)
-            .with_note((!self.oldest_version.at_least(1, TAINTS_POLICY_SINCE_K8S_MINOR)).then_some(note)))
+            .with_note((!self.oldest_version.at_least(1, NODE_TAINTS_POLICY_SINCE_K8S_MINOR)).then_some(note)))
     }
 
     /// Sets fields of all hard topology spread constraints.

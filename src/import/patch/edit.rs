@@ -6,7 +6,7 @@ use crate::import::objects::Object;
 use crate::import::syntax::tree::{YamlNode, YamlRef, YamlValue};
 
 /// API groups that support strategic merge patches in both kustomize and kubectl. Other groups' lists are replaced.
-const MERGE_PATCH_API_GROUPS: [&str; 4] = ["", "apps", "autoscaling", "policy"];
+const STRATEGIC_MERGE_API_GROUPS: [&str; 4] = ["", "apps", "autoscaling", "policy"];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum PathStep {
@@ -170,7 +170,7 @@ impl<'a> EditedObject<'a> {
     }
 
     pub(super) fn is_built_in_kind(&self) -> bool {
-        MERGE_PATCH_API_GROUPS.contains(&self.object.api_group()) && self.object.kind_name != "DeploymentConfig"
+        STRATEGIC_MERGE_API_GROUPS.contains(&self.object.api_group()) && self.object.kind_name != "DeploymentConfig"
     }
 
     /// Returns the edits as a strategic merge patch, without `apiVersion`, `kind` and name. `None` if they can only be

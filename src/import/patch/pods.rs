@@ -17,7 +17,7 @@ use crate::import::syntax::tree::YamlRef;
 const ENVOY_GATEWAY_SHUTDOWN_PATH: &str = "/shutdown/ready";
 
 /// The least time that a container gets to shut down after its preStop hook, in seconds; an estimate.
-const SHUTDOWN_AFTER_PRE_STOP_SECONDS: u64 = 5;
+const MIN_GRACE_AFTER_PRE_STOP_SECONDS: u64 = 5;
 /// The first Kubernetes minor version that enables native sidecars by default. Source: KEP-753.
 const NATIVE_SIDECAR_SINCE_K8S_MINOR: u16 = 29;
 /// Parts of the names of images that contain neither a shell nor `sleep`.
@@ -106,7 +106,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         let hooks: Vec<PreStopHookEdits> = hooks.collect::<Result<_, _>>()?;
         let before = app.pod_spec.u64_at("terminationGracePeriodSeconds").unwrap_or(DEFAULT_GRACE_PERIOD_SECONDS);
         let inserted = hooks.iter().map(|hook| hook.inserted_sleep_seconds).max().filter(|inserted| *inserted > 0);
-        let grace = inserted.map_or(0, |inserted| before + inserted).max(seconds + SHUTDOWN_AFTER_PRE_STOP_SECONDS);
+        let grace = inserted.map_or(0, |inserted| before + inserted).max(seconds + MIN_GRACE_AFTER_PRE_STOP_SECONDS);
         let note = hooks.iter().any(|hook| hook.needs_sleep_binary).then_some(
             "the preStop hook runs `sleep` in the container. Check that the image has it; distroless and scratch \
              images do not, and the hook then has no effect.",
@@ -251,7 +251,7 @@ impl<'a> PatchPlanner<'_, 'a> {
             }
             None => Edit::set(istio_config, format!("terminationDrainDuration: {seconds}s"), reason),
         };
-        let edits = self.raise_grace_period(app, seconds + SHUTDOWN_AFTER_PRE_STOP_SECONDS).into_iter().chain([edit]);
+        let edits = self.raise_grace_period(app, seconds + MIN_GRACE_AFTER_PRE_STOP_SECONDS).into_iter().chain([edit]);
         Ok(PlannedEdits::for_object(app.object, edits))
     }
 }

@@ -159,12 +159,12 @@ impl ReplicationAndOperatorRule {
             eviction_webhook_pods: evictions_of,
             conditional_settings: cases,
         };
-        rule.report_keys_that_require_a_leader(reader);
+        rule.check_leader_only_settings(reader);
         Some(rule)
     }
 
     /// Reports an error if settings that need a leader, such as `switchover`, are used without `leader = true`.
-    fn report_keys_that_require_a_leader(&self, reader: &Reader<'_>) {
+    fn check_leader_only_settings(&self, reader: &Reader<'_>) {
         let sets = |key: &str, is_wanted: &dyn Fn(&str) -> bool| {
             let mut all =
                 self.conditional_settings.iter().flat_map(|case| &case.assignments).filter(|it| it.key == key);

@@ -105,7 +105,7 @@ impl ProductProfiles {
             let members = installation.workloads_with_labels(installation.rule.members.as_ref(), apps);
             let first = installation.workload_indices.iter().position(|index| members.contains(index));
             installation.workload_indices.swap(0, first.unwrap_or(0));
-            if installation.meets_pod_and_service_requirements(&context) {
+            if installation.has_min_pods_and_leader_service(&context) {
                 products.add_installation_with_settings(installation, &context);
             }
         }
@@ -121,7 +121,7 @@ impl SoftwareInstallation<'_> {
         self.workload_indices.iter().copied().filter(matches).collect_vec()
     }
 
-    fn meets_pod_and_service_requirements(&self, context: &InstallationDetectionInput<'_, '_>) -> bool {
+    fn has_min_pods_and_leader_service(&self, context: &InstallationDetectionInput<'_, '_>) -> bool {
         let apps = || self.workload_indices.iter().map(|index| &context.apps[*index]);
         let pods =
             |app: &App<'_>| if app.workload_kind == WorkloadKind::DaemonSet { u32::MAX } else { app.replicas.value };
@@ -154,7 +154,7 @@ impl SoftwareInstallation<'_> {
 
     /// For software that consists of several workloads, records which of the others also hold data (`replication.with`)
     /// and which vote in the quorum (`replication.voters`).
-    fn set_data_member_and_voter_workloads(&self, settings: &mut InstallationSettings, apps: &[App<'_>]) {
+    fn set_data_and_quorum_workloads(&self, settings: &mut InstallationSettings, apps: &[App<'_>]) {
         let (first, location) = (self.workload_indices[0], apps[self.workload_indices[0]].object.yaml.location());
         let members = self.workloads_with_labels(self.rule.members.as_ref(), apps);
         let with = members.iter().copied().filter(|index| *index != first).collect_vec();
@@ -203,7 +203,7 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
         let resource = self.bind_custom_resource(&installation, &mut scope, context);
         rule.lookups.bind_results_as_variables(&mut scope, context.index, object.namespace);
         let mut settings =
-            InstallationSettings::from_settings_whose_conditions_hold(installation.profile, rule, &scope, &object);
+            InstallationSettings::from_applicable_rule_settings(installation.profile, rule, &scope, &object);
         if let Some(resource) = resource.filter(|_| settings.setting_value("operator.resource").is_none()) {
             settings.set_from_input("operator.resource", toml_string(&resource), object.yaml.location());
         }
@@ -216,7 +216,7 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
             );
         }
         if rule.is_replicated {
-            installation.set_data_member_and_voter_workloads(&mut settings, apps);
+            installation.set_data_and_quorum_workloads(&mut settings, apps);
             self.record_leader_follower_services(&installation, &mut settings, context);
             self.record_operator_managed_pdbs(&installation, &mut settings, &scope, context);
         }

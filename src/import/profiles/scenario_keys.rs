@@ -12,7 +12,7 @@ use crate::world::spec::REPLICATION_SETTINGS_SCHEMA;
 
 /// Prefixes of the operator settings that are copied to every workload of an installation, such as a database cluster.
 /// Other settings are written only to its main workload.
-const ALL_WORKLOADS_OPERATOR_KEY_PREFIXES: [&str; 2] = ["operator.resource", "operator.fields."];
+const SHARED_OPERATOR_SETTING_PREFIXES: [&str; 2] = ["operator.resource", "operator.fields."];
 
 /// The scenario settings (`replication`, `operator` and `evictions`) for one installation of known software, such as a
 /// database cluster, and reports of its features that are not simulated.
@@ -25,7 +25,7 @@ pub(super) struct InstallationSettings {
 impl InstallationSettings {
     /// Collects the scenario settings from `rule`, skipping those whose conditions evaluate to false in `scope`.
     /// `workload` is the main workload of the software, such as a database's StatefulSet.
-    pub(super) fn from_settings_whose_conditions_hold(
+    pub(super) fn from_applicable_rule_settings(
         profile: &ProductProfile,
         rule: &ReplicationAndOperatorRule,
         scope: &ExprVariables<'_>,
@@ -110,8 +110,7 @@ impl InstallationSettings {
     /// The lines to add to a workload's `[app.NAME]` table. If an installation has several workloads, only the main one
     /// gets all `replication` and `operator` keys.
     pub(super) fn workload_toml_lines(&self, is_main_workload: bool) -> impl Iterator<Item = TomlLine> {
-        let prefixes =
-            if is_main_workload { ["replication.", "operator."] } else { ALL_WORKLOADS_OPERATOR_KEY_PREFIXES };
+        let prefixes = if is_main_workload { ["replication.", "operator."] } else { SHARED_OPERATOR_SETTING_PREFIXES };
         prefixes.into_iter().flat_map(|prefix| self.lines_with_key_prefix(prefix))
     }
 

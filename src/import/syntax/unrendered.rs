@@ -87,7 +87,7 @@ pub(crate) fn gitops_resource_warning(document: &YamlNode, place: &str) -> Optio
         // Warn only if the resource has no `uid`. With a `uid` it comes from a live cluster, where the chart or
         // template has either been deployed already or never will be.
         (group, kind)
-            if is_chart_or_template_installer(group, kind) && document.child("metadata")?.child("uid").is_none() =>
+            if deploys_chart_or_template(group, kind) && document.child("metadata")?.child("uid").is_none() =>
         {
             (kind, "add the rendered objects in its place, or read the live cluster with --context")
         }
@@ -102,7 +102,7 @@ pub(crate) fn gitops_resource_warning(document: &YamlNode, place: &str) -> Optio
 
 /// Whether the kind deploys other objects from a template, chart or repository, as an OpenShift Template does. Flux and
 /// Argo CD kinds are handled separately.
-pub(crate) fn is_chart_or_template_installer(group: &str, kind: &str) -> bool {
+pub(crate) fn deploys_chart_or_template(group: &str, kind: &str) -> bool {
     matches!(
         (group, kind),
         ("template.openshift.io", "Template")

@@ -18,7 +18,7 @@ pub const MAX_ALIAS_COPIES: usize = 1_000_000;
 /// ratio also bounds the total over many small files.
 const ALIAS_COPY_BYTES_PER_INPUT_BYTE: usize = 200;
 /// The number of bytes that YAML aliases may always copy, however short the text is (estimate).
-const MIN_ALIAS_COPY_BUDGET_BYTES: usize = 256 << 10;
+const MIN_YAML_ALIAS_EXPANSION_BYTES: usize = 256 << 10;
 /// The upper limit on bytes that YAML aliases may copy, however long the text is (estimate).
 const MAX_ALIAS_COPY_BYTES: usize = 128 << 20;
 /// The YAML parser rejects a comment without a space before its `#`, so the text is parsed again after each one is
@@ -122,7 +122,7 @@ fn parse_without_retry(
     builder.alias_budget.remaining_bytes = text
         .len()
         .saturating_mul(ALIAS_COPY_BYTES_PER_INPUT_BYTE)
-        .clamp(MIN_ALIAS_COPY_BUDGET_BYTES, MAX_ALIAS_COPY_BYTES);
+        .clamp(MIN_YAML_ALIAS_EXPANSION_BYTES, MAX_ALIAS_COPY_BYTES);
     for event in Parser::new_from_str_with_options(text, yaml_parser_options()) {
         let (event, span) = match event {
             Ok(event) => event,

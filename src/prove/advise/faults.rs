@@ -20,7 +20,7 @@ use crate::sim::outcome::Verdict;
 
 /// The maximum number of rounds of fixing the problems that injected faults cause and then injecting faults again. Each
 /// round can reveal problems that the ones just fixed had hidden.
-const MAX_FOLLOW_UP_FAULT_SEARCHES: usize = 4;
+const MAX_FAULT_TOLERANCE_FIX_ROUNDS: usize = 4;
 
 /// How the scenario with the advised changes fares when one fault is injected per run.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -39,7 +39,7 @@ pub struct SingleFaultResults {
     pub residual_risks: Vec<StoredRisk>,
 }
 
-pub(super) struct ResultsAfterFixingFaultHarm {
+pub(super) struct ResultsAfterFaultToleranceFixes {
     pub(super) results: SingleFaultResults,
     /// The diagnosed problems, such as a workload's outage, that injected faults still cause after the fixes, and that
     /// a better upgrade plan could avoid.
@@ -49,15 +49,15 @@ pub(super) struct ResultsAfterFixingFaultHarm {
 impl FixSearch<'_, '_> {
     /// Adds fixes to `state` until the upgrade survives any one injected fault, no fix helps, or time or retries run
     /// out. The upgrade in `state` must already pass when no fault is injected.
-    pub(super) fn fix_avoidable_fault_harm(
+    pub(super) fn add_fault_tolerance_fixes(
         &mut self,
         state: &mut TestedScenarioChanges,
-    ) -> Result<ResultsAfterFixingFaultHarm, SearchFailure> {
+    ) -> Result<ResultsAfterFaultToleranceFixes, SearchFailure> {
         let options = ProveOptions { statics: false, ..ProveOptions::default() };
-        let mut proof = self.prove_with_one_fault(state, &options)?;
+        let mut proof = self.test_against_single_faults(state, &options)?;
         let flaws_before = StoredRisk::from_risks(&proof.risks.flaws);
         let mut problems = flaws::diagnose_fault_harms(&state.scenario, &options, &proof, self.runner.stop_flag())?;
-        for _ in 0..MAX_FOLLOW_UP_FAULT_SEARCHES {
+        for _ in 0..MAX_FAULT_TOLERANCE_FIX_ROUNDS {
             if problems.is_empty() || self.is_out_of_time() {
                 break;
             }
@@ -74,7 +74,7 @@ impl FixSearch<'_, '_> {
                 break;
             }
             *state = improved;
-            proof = self.prove_with_one_fault(state, &options)?;
+            proof = self.test_against_single_faults(state, &options)?;
             problems = flaws::diagnose_fault_harms(&state.scenario, &options, &proof, self.runner.stop_flag())?;
         }
         self.fault_kinds.clear();
@@ -85,10 +85,10 @@ impl FixSearch<'_, '_> {
             flaws: StoredRisk::from_risks(&proof.risks.flaws),
             residual_risks: StoredRisk::from_risks(&proof.risks.residual_risks),
         };
-        Ok(ResultsAfterFixingFaultHarm { results, problems })
+        Ok(ResultsAfterFaultToleranceFixes { results, problems })
     }
 
-    fn prove_with_one_fault(
+    fn test_against_single_faults(
         &self,
         state: &TestedScenarioChanges,
         options: &ProveOptions,
@@ -109,12 +109,12 @@ impl FixSearch<'_, '_> {
     }
 
     /// Adds to `advice` the verdict under one injected fault, and the problems that remain under it.
-    pub(super) fn add_single_fault_proof_results(
+    pub(super) fn add_fault_injection_results(
         &self,
         advice: &mut Advice,
         original_scenario: &Scenario,
         state: &TestedScenarioChanges,
-        fault_fixes: ResultsAfterFixingFaultHarm,
+        fault_fixes: ResultsAfterFaultToleranceFixes,
     ) {
         let mut left = MultiSeedResults::default();
         left.add_problems(fault_fixes.problems);

@@ -23,13 +23,15 @@ use super::findings::ProblemSubject;
 use super::options::ENUMERATED_SEED;
 use super::remedies::Cause;
 use super::review::{self, AssumptionReview, ProgressAndCancellation};
-use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_enumerated_run_failure};
+use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_fixed_seed_run_failure};
 use crate::base::Collect;
 use crate::scenario::assumed::AssumedValueKind;
 use crate::scenario::{self, ObjectName, Scenario, Severity};
 use crate::sim;
 use search::{FixSearch, TestedScenarioChanges};
-use trials::{CandidateFixRunner, ResultsByStartUp, ScenarioSeeds, effective_changes, none_if_cluster_never_healthy};
+use trials::{
+    CandidateFixRunner, ResultsByStartUp, ScenarioWithSeeds, effective_changes, none_if_cluster_never_healthy,
+};
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{AdviseOptions as Question, quick_advice as next};
@@ -62,7 +64,7 @@ impl Default for AdviseOptions {
 pub const SHORT_RUN: u64 = 150_000;
 /// The maximum number of random seeds on which candidate fixes are first compared. Fewer seeds are used if a run is
 /// slow, which means that it has more than [`SHORT_RUN`] simulation events.
-const MAX_INITIAL_ADVICE_SEEDS: u64 = 4;
+const MAX_INITIAL_FIX_SEARCH_SEEDS: u64 = 4;
 /// The fewest seeds on which the advised changes are confirmed, however long a run takes.
 const MIN_FIX_CONFIRMATION_SEEDS: u64 = 8;
 /// While the advised changes are confirmed, one in every this many seeds is run a second time with pods that start
@@ -90,13 +92,14 @@ pub fn advise(
     let runner = BatchRunner::new(exec)?;
     let stop = Some(runner.stop_flag());
     runner.report_progress("testing the unchanged scenario", 0, 0);
-    let review = catch_enumerated_run_failure(|| AssumptionReview::new(scenario, ENUMERATED_SEED, stop))?;
+    let review = catch_fixed_seed_run_failure(|| AssumptionReview::new(scenario, ENUMERATED_SEED, stop))?;
     let effective = review.scenario_to_simulate(scenario);
     let mut search = FixSearch::new(&effective, &runner, &options.keep, ENUMERATED_SEED);
     let mut unchanged = search.simulate_original_scenario()?;
     let cost = search.trial_runner.run_cost_in_simulation_events();
     search.fixes_similar_workloads = cost > SHORT_RUN;
-    let initial_seeds = (MAX_INITIAL_ADVICE_SEEDS * SHORT_RUN / cost).min(MAX_INITIAL_ADVICE_SEEDS).min(options.seeds);
+    let initial_seeds =
+        (MAX_INITIAL_FIX_SEARCH_SEEDS * SHORT_RUN / cost).min(MAX_INITIAL_FIX_SEARCH_SEEDS).min(options.seeds);
     search.seeds = (1..=initial_seeds.max(1)).collect_vec();
     if search.seeds.len() > 1 {
         unchanged = search.simulate_original_scenario()?;
@@ -105,14 +108,15 @@ pub fn advise(
     let all = (1..=affordable.min(options.seeds).max(1)).collect_vec();
     let (mut state, mut confirmed) = search.find_and_confirm_changes(&mut unchanged, &all)?;
     let holds = confirmed.normal_start.failing_seeds.is_empty() && state.unfixed_drain_blockers.is_empty();
-    let fault_fixes = (options.faults > 0 && holds).then(|| search.fix_avoidable_fault_harm(&mut state)).transpose()?;
+    let fault_fixes =
+        (options.faults > 0 && holds).then(|| search.add_fault_tolerance_fixes(&mut state)).transpose()?;
     let had_flaws = fault_fixes.as_ref().is_some_and(|fault_fixes| !fault_fixes.results.flaws_before.is_empty());
     if had_flaws {
         (confirmed, _) = search.confirm_on_unused_seeds(&state, &all, false)?;
     }
     let mut advice = search.build_advice(scenario, &unchanged, &state, confirmed)?;
     if let Some(fault_fixes) = fault_fixes {
-        search.add_single_fault_proof_results(&mut advice, scenario, &state, fault_fixes);
+        search.add_fault_injection_results(&mut advice, scenario, &state, fault_fixes);
     }
     // Show each change's benefit by simulating the scenario without it. Skip this if runs are slow, or if some changes
     // protect against faults: these simulations inject no faults, so such a change would look useless.
@@ -123,7 +127,7 @@ pub fn advise(
     let changed = CandidateFixRunner::new(scenario, &runner).scenario_with_steps(&state.steps);
     let advised = review.scenario_to_simulate(changed.as_ref().unwrap_or(scenario));
     let monitor = ProgressAndCancellation::new(stop, runner.exec_options().progress);
-    advice.caveats = catch_enumerated_run_failure(|| review.caveats(&advised, advice.verdict, monitor))?;
+    advice.caveats = catch_fixed_seed_run_failure(|| review.caveats(&advised, advice.verdict, monitor))?;
     advice.verdict = advice.caveats.caveat_adjusted_verdict(advice.verdict);
     advice.existing_problems = sim::pre_upgrade_problems(&effective, ENUMERATED_SEED);
     advice.document = changed.as_ref().map(scenario::document).unwrap_or_default();
@@ -171,7 +175,7 @@ impl FixSearch<'_, '_> {
             // If runs are slow and there are few seeds, apply each fix to all workloads with the same configuration.
             // Finding each failing workload by simulation would use up the seeds that are needed to confirm the fixes.
             self.fixes_similar_workloads |= all_seeds.len() <= 2 * SEEDS_PER_FIX_CONFIRMATION_BATCH
-                && self.trial_runner.run_cost_in_simulation_events() > SHORT_RUN / MAX_INITIAL_ADVICE_SEEDS;
+                && self.trial_runner.run_cost_in_simulation_events() > SHORT_RUN / MAX_INITIAL_FIX_SEARCH_SEEDS;
             self.seeds.extend(new_seeds);
             *unchanged = self.simulate_original_scenario()?;
             state = self
@@ -219,12 +223,13 @@ impl FixSearch<'_, '_> {
         for seeds in rest.chunks(SEEDS_PER_FIX_CONFIRMATION_BATCH).take_while(|_| !self.is_out_of_time()) {
             let slow_seeds = &seeds[..seeds.len() / SEEDS_PER_SLOW_POD_START_RUN];
             let results = self.trial_runner.run_both_start_ups(
-                ScenarioSeeds { scenario: &state.scenario, seeds },
-                state.slow_start_scenario.as_ref().map(|scenario| ScenarioSeeds { scenario, seeds: slow_seeds }),
+                ScenarioWithSeeds { scenario: &state.scenario, seeds },
+                state.slow_start_scenario.as_ref().map(|scenario| ScenarioWithSeeds { scenario, seeds: slow_seeds }),
                 self.runner.is_out_of_time_callback(),
             )?;
-            let is_new =
-                |subject: &ProblemSubject| !state.is_unfixed_blocker(subject) && !state.problems.contains_key(subject);
+            let is_new = |subject: &ProblemSubject| {
+                !state.is_unfixed_drain_blocker(subject) && !state.problems.contains_key(subject)
+            };
             let is_new_in_workload = |subject: &ProblemSubject| subject.workload().is_some() && is_new(subject);
             let normal = results.normal_start.failing_seeds.iter().filter(|(_, subjects)| subjects.iter().any(is_new));
             let slow = results.slow_start.failing_seeds.iter().filter(|(_, it)| it.iter().any(is_new_in_workload));

@@ -225,7 +225,7 @@ impl FixSearch<'_, '_> {
                     why: "a simulation limit is reached before the upgrade ends; raise it in [limits]".to_owned(),
                 }
             });
-        let (fixes, changes) = self.changes_by_problem_and_as_list(original_scenario, unchanged, state);
+        let (fixes, changes) = self.grouped_and_flat_advised_changes(original_scenario, unchanged, state);
         Ok(Advice {
             schema: 1,
             scenario: ScenarioId { name: scenario.name.clone(), hash: scenario.hash.clone() },
@@ -254,7 +254,7 @@ impl FixSearch<'_, '_> {
     }
 
     /// Returns the advised changes twice: grouped by problem, and as a flat list. The worst problem is first in both.
-    fn changes_by_problem_and_as_list(
+    fn grouped_and_flat_advised_changes(
         &self,
         original_scenario: &Scenario,
         unchanged: &TestedScenarioChanges,
@@ -305,7 +305,7 @@ impl FixSearch<'_, '_> {
         let others = confirmed
             .problems
             .values()
-            .filter(|it| !state.is_unfixed_blocker(&it.subject))
+            .filter(|it| !state.is_unfixed_drain_blocker(&it.subject))
             .map(|problem| (&index, problem));
         let describe = |(index, problem): (&ScenarioIndex<'_>, &Problem)| {
             let remedy = index.remedy_for_causes(problem.subject.workload(), &problem.causes);

@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::peers::{self, ProblemInferredFromSimilarWorkload};
 use super::trials::ResultsByStartUp;
 use super::trials::{
-    CandidateFixRunner, MultiSeedResults, ScenarioFixStep, ScenarioSeeds, effective_changes,
-    none_if_cluster_never_healthy, with_slow_start,
+    CandidateFixRunner, MultiSeedResults, ScenarioFixStep, ScenarioWithSeeds, effective_changes,
+    none_if_cluster_never_healthy, with_slow_pod_starts,
 };
 use crate::base::{Collect, Span};
 use crate::prove::findings::{Problem, ProblemSubject};
@@ -22,7 +22,7 @@ use crate::world::ids::AppId;
 
 /// The most rounds of applying candidate fixes. Each round uncovers problems that the fixed ones had hidden.
 const MAX_FIX_SEARCH_ROUNDS: usize = 12;
-const MAX_TRIED_VALUES_PER_KEY: usize = 3;
+const MAX_FIX_ATTEMPTS_PER_SETTING: usize = 3;
 /// A fix counts as helpful only if removing it raises the time at risk of dropping requests by more than 50% plus this
 /// margin. The margin is an estimate of the random variation between two similar runs.
 const TIME_AT_RISK_NOISE_MARGIN: Span = Span::millis(100);
@@ -46,7 +46,7 @@ pub(super) struct TestedScenarioChanges {
 }
 
 impl TestedScenarioChanges {
-    pub(super) fn is_unfixed_blocker(&self, subject: &ProblemSubject) -> bool {
+    pub(super) fn is_unfixed_drain_blocker(&self, subject: &ProblemSubject) -> bool {
         subject.workload().is_some_and(|app| self.unfixed_drain_blockers.contains_key(&app))
     }
 }
@@ -152,7 +152,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         let changed = steps.iter().filter_map(|step| step.subject.workload()).collect_set();
         let is_tested = |app: &AppId| changed.contains(app) || self.index.is_start_up_time_assumed(*app);
         let served = scenario.spec.apps.ids().filter(|app| self.index.has_clients(*app));
-        let slow_plan = with_slow_start(&scenario, served.filter(is_tested));
+        let slow_plan = with_slow_pod_starts(&scenario, served.filter(is_tested));
         let values =
             effective_changes(&steps).into_iter().map(|change| (change.path(), change.value.clone())).collect_map();
         let candidate = CandidateFixCacheKey {
@@ -187,9 +187,9 @@ impl<'p, 'w> FixSearch<'p, 'w> {
     ) -> Result<ResultsByStartUp, SearchFailure> {
         let mut known = self.cached_results.borrow().get(&candidate).cloned().unwrap_or_default();
         let seeds = &self.seeds[known.normal_start.totals.seeds as usize..];
-        let slow_start = slow_start_scenario.map(|scenario| ScenarioSeeds { scenario, seeds });
+        let slow_start = slow_start_scenario.map(|scenario| ScenarioWithSeeds { scenario, seeds });
         known.add_seeds(self.trial_runner.run_both_start_ups(
-            ScenarioSeeds { scenario, seeds },
+            ScenarioWithSeeds { scenario, seeds },
             slow_start,
             &|| false,
         )?);
@@ -301,7 +301,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
             let step =
                 self.next_untried_fix_step(&subject, index.remedy_for_causes(subject.workload(), &problem.causes));
 
-            let Some(step) = step.filter(|step| step.is_standard_practice && !state.is_unfixed_blocker(&subject))
+            let Some(step) = step.filter(|step| step.is_standard_practice && !state.is_unfixed_drain_blocker(&subject))
             else {
                 continue;
             };
@@ -322,7 +322,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         }
         let is_untried = |change: &SettingChange| {
             let values = self.tried_values.get(&change.path());
-            values.is_none_or(|values| values.len() < MAX_TRIED_VALUES_PER_KEY && !values.contains(&change.value))
+            values.is_none_or(|values| values.len() < MAX_FIX_ATTEMPTS_PER_SETTING && !values.contains(&change.value))
         };
         let standard =
             Some(self.allowed_changes(remedy.best_practices)).filter(|changes| changes.iter().any(is_untried));

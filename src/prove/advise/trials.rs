@@ -91,7 +91,7 @@ impl ResultsByStartUp {
     }
 }
 
-pub(super) struct ScenarioSeeds<'a> {
+pub(super) struct ScenarioWithSeeds<'a> {
     pub(super) scenario: &'a Scenario,
     pub(super) seeds: &'a [u64],
 }
@@ -122,7 +122,7 @@ impl<'p, 'w> CandidateFixRunner<'p, 'w> {
 
     /// Returns a copy of the scenario with the fixes in `steps` applied, or `None` if they make it invalid.
     pub(super) fn scenario_with_steps(&self, steps: &[ScenarioFixStep]) -> Option<Scenario> {
-        let sets = effective_changes(steps).into_iter().map(SettingChange::set_argument).collect_vec();
+        let sets = effective_changes(steps).into_iter().map(SettingChange::to_cli_override).collect_vec();
         if sets.is_empty() {
             return Some(self.scenario.clone());
         }
@@ -130,15 +130,15 @@ impl<'p, 'w> CandidateFixRunner<'p, 'w> {
     }
 
     pub(super) fn run_seeds(&self, scenario: &Scenario, seeds: &[u64]) -> Result<MultiSeedResults, SearchFailure> {
-        Ok(self.run_both_start_ups(ScenarioSeeds { scenario, seeds }, None, &|| false)?.normal_start)
+        Ok(self.run_both_start_ups(ScenarioWithSeeds { scenario, seeds }, None, &|| false)?.normal_start)
     }
 
     /// Simulates the scenario with normal pod start-up times and, if given, the one with slow start-ups, in one
     /// parallel batch. Starts no further run once `is_out_of_time` returns true.
     pub(super) fn run_both_start_ups(
         &self,
-        normal_start: ScenarioSeeds<'_>,
-        slow_start: Option<ScenarioSeeds<'_>>,
+        normal_start: ScenarioWithSeeds<'_>,
+        slow_start: Option<ScenarioWithSeeds<'_>>,
         is_out_of_time: &(dyn Fn() -> bool + Sync),
     ) -> Result<ResultsByStartUp, SearchFailure> {
         let (stop, sets) = (self.runner.stop_flag(), std::iter::once(normal_start).chain(slow_start).collect_vec());
@@ -168,7 +168,7 @@ impl<'p, 'w> CandidateFixRunner<'p, 'w> {
 
 /// Returns a pessimistic copy of the scenario, in which the pods of `apps` start slowly. Workloads that were only
 /// assumed to ignore SIGTERM exit on it instead. `None` if the copy would equal the scenario.
-pub(super) fn with_slow_start(scenario: &Scenario, apps: impl Iterator<Item = AppId>) -> Option<Scenario> {
+pub(super) fn with_slow_pod_starts(scenario: &Scenario, apps: impl Iterator<Item = AppId>) -> Option<Scenario> {
     let index = ScenarioIndex::new(scenario);
     let is_slower =
         |app: &AppId| index.app(*app).start_up.max().is_none_or(|most| most < index.slowest_start_up_to_test(*app));

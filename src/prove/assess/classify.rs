@@ -9,8 +9,8 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
 
-use super::control::{ControlRunSample, ControlRunSpec, ControlRuns, InjectedFault, WorstHarm};
-use super::cost::{ControlRunHarm, harm_limit_with_tolerance, to_nanos};
+use super::control::{InjectedFault, NoUpgradeRunSample, NoUpgradeRunSpec, NoUpgradeRuns, WorstHarm};
+use super::cost::{NoUpgradeHarm, harm_limit_with_tolerance, to_nanos};
 use super::unavoidable::{self, FailoverReplay};
 use super::violations::{HarmMetric, ViolatingRun, Violation, ViolationClass};
 use crate::base::{Collect, DynSort, Span};
@@ -25,7 +25,7 @@ use crate::world::ids::AppId;
 
 /// The most runs without an upgrade that are repeated with the upgrade's leader failovers and API reconnections added,
 /// to see whether those explain the harm. The most harmful runs are chosen.
-const MAX_REPLAYED_CONTROL_RUNS: usize = 3;
+const MAX_REPLAYED_NO_UPGRADE_RUNS: usize = 3;
 
 pub(crate) fn scenario_limits_time_at_risk(scenario: &Scenario, fault_count: u32) -> bool {
     explicitly_limited_invariants(scenario, fault_count).contains(laws::NO_EXPOSURE)
@@ -33,7 +33,7 @@ pub(crate) fn scenario_limits_time_at_risk(scenario: &Scenario, fault_count: u32
 
 /// Compares failing runs with runs that have the same faults but no upgrade, for one scenario and one number of faults.
 pub(crate) struct HarmClassifier {
-    control_runs: ControlRuns,
+    no_upgrade_runs: NoUpgradeRuns,
     objective: Objective,
     /// The invariants for which `[objective.faults.N]` sets a limit. Violating one fails the plan even if the same
     /// faults also violate it without an upgrade.
@@ -52,23 +52,23 @@ pub(crate) struct HarmClassifier {
 #[derive(Debug, Default)]
 pub(crate) struct HarmClassification {
     /// The harm that the same faults do without an upgrade, if that had to be measured.
-    pub(crate) harm_without_upgrade: Option<ControlRunHarm>,
+    pub(crate) harm_without_upgrade: Option<NoUpgradeHarm>,
     /// The run's flaws (avoidable harm from faults) or, if it has none, its worst residual risk (unavoidable harm).
     pub(crate) violations: Vec<Violation>,
 }
 
 /// One way in which a run is worse than the same faults without an upgrade.
 #[derive(Clone, Debug, PartialEq)]
-struct HarmBeyondControlRuns {
+struct HarmBeyondNoUpgradeRuns {
     invariant: String,
     app: Option<AppId>,
     measure: HarmMetric,
     observed: Span,
 }
 
-impl HarmBeyondControlRuns {
+impl HarmBeyondNoUpgradeRuns {
     /// The worst value of this metric (such as outage length) in the runs with the same faults but no upgrade.
-    fn worst_value_in_control_runs(&self, controls: &WorstHarm) -> Span {
+    fn worst_value_without_upgrade(&self, controls: &WorstHarm) -> Span {
         match (self.measure, self.app) {
             (HarmMetric::TotalOutage, Some(app)) => controls.harm_to_workload(app).longest_outage,
             (HarmMetric::TimeAtRisk, Some(app)) => controls.harm_to_workload(app).time_at_risk,
@@ -86,7 +86,7 @@ struct RunToClassify<'r> {
 }
 
 /// The worst harm that a run's faults do without an upgrade, with which that run is compared.
-struct HarmInControlRuns {
+struct HarmInNoUpgradeRuns {
     without_upgrade: WorstHarm,
     /// The worst harm that the faults do without an upgrade, if the upgrade's leader failovers and API reconnections
     /// are also simulated. At least as bad as `without_upgrade`.
@@ -98,7 +98,7 @@ impl HarmClassifier {
     /// Creates a classifier of fault harm. `scenario` must already have the pass criteria for this number of faults.
     pub(crate) fn new(scenario: &Scenario, faults: u32) -> HarmClassifier {
         HarmClassifier {
-            control_runs: ControlRuns::new(scenario),
+            no_upgrade_runs: NoUpgradeRuns::new(scenario),
             objective: scenario.objective.clone(),
             explicitly_limited_invariants: explicitly_limited_invariants(scenario, faults),
             accepted_findings: accepted_outage_and_error_findings(scenario),
@@ -112,7 +112,7 @@ impl HarmClassifier {
     /// Creates a classifier with the same pass criteria for `scenario`, a smaller version of the failing scenario.
     pub(crate) fn for_minimized_scenario(&self, scenario: &Scenario) -> HarmClassifier {
         HarmClassifier {
-            control_runs: ControlRuns::new(scenario),
+            no_upgrade_runs: NoUpgradeRuns::new(scenario),
             objective: self.objective.clone(),
             explicitly_limited_invariants: self.explicitly_limited_invariants.clone(),
             accepted_findings: accepted_outage_and_error_findings(scenario),
@@ -133,17 +133,17 @@ impl HarmClassifier {
             return Ok(HarmClassification::default());
         }
         let run = RunToClassify { outcome, faults, stop };
-        if !outcome.reasons.iter().any(|reason| self.is_compared_with_control_runs(&reason.law)) {
-            let flaws = self.harm_beyond_control_runs(outcome, &WorstHarm::default());
+        if !outcome.reasons.iter().any(|reason| self.is_compared_with_no_upgrade_runs(&reason.law)) {
+            let flaws = self.harm_beyond_no_upgrade_runs(outcome, &WorstHarm::default());
             let violations = self.build_violations(run, ViolationClass::Flaw, &flaws, None);
             return Ok(HarmClassification { harm_without_upgrade: None, violations });
         }
-        let sample = self.control_runs.standard_control_runs(faults, stop)?;
+        let sample = self.no_upgrade_runs.standard_no_upgrade_runs(faults, stop)?;
         let (mut violations, mut refuting) = (Vec::new(), Vec::new());
-        if !self.harm_beyond_control_runs(outcome, &sample.worst).is_empty() {
-            let compared = self.compare_with_control_runs(run, &sample)?;
-            let beyond = self.harm_beyond_control_runs(outcome, &compared.without_upgrade);
-            let mut flaws = self.harm_beyond_control_runs(outcome, &compared.with_replayed_failovers);
+        if !self.harm_beyond_no_upgrade_runs(outcome, &sample.worst).is_empty() {
+            let compared = self.compare_with_no_upgrade_runs(run, &sample)?;
+            let beyond = self.harm_beyond_no_upgrade_runs(outcome, &compared.without_upgrade);
+            let mut flaws = self.harm_beyond_no_upgrade_runs(outcome, &compared.with_replayed_failovers);
             let is_providers = self.is_managed_control_plane_risk(faults, &flaws);
             if is_providers {
                 flaws.clear();
@@ -156,7 +156,7 @@ impl HarmClassifier {
             refuting = if self.fails_on_residual_risk && flaws.is_empty() { beyond } else { flaws };
         }
         let refutes = |law: &str| {
-            !self.is_compared_with_control_runs(law) || refuting.iter().any(|excess| excess.invariant == law)
+            !self.is_compared_with_no_upgrade_runs(law) || refuting.iter().any(|excess| excess.invariant == law)
         };
         outcome.reasons.retain(|reason| refutes(&reason.law));
         let harms = violations.iter().map(|violation| &violation.example);
@@ -179,11 +179,11 @@ impl HarmClassifier {
     /// at risk of dropping requests, which must still exceed the limit.
     pub(crate) fn counterexample_objective(
         &self,
-        control_cost: &ControlRunHarm,
+        control_cost: &NoUpgradeHarm,
         time_at_risk: Option<Span>,
     ) -> Objective {
         let mut objective = self.objective.clone();
-        if self.is_compared_with_control_runs(laws::NO_EXPOSURE) {
+        if self.is_compared_with_no_upgrade_runs(laws::NO_EXPOSURE) {
             let limit =
                 |allowed: Span| control_cost.tolerated_time_at_risk_ns().map(|most| allowed + Span::nanos(most));
             let limit = objective.max_exposed.and_then(limit);
@@ -195,36 +195,36 @@ impl HarmClassifier {
             }
         }
         let is_ordinary = |law: &str| {
-            law != laws::NO_EXPOSURE && control_cost.laws.contains(law) && self.is_compared_with_control_runs(law)
+            law != laws::NO_EXPOSURE && control_cost.laws.contains(law) && self.is_compared_with_no_upgrade_runs(law)
         };
         objective.laws.retain(|law| !is_ordinary(law));
         objective
     }
 
-    fn is_compared_with_control_runs(&self, invariant: &str) -> bool {
+    fn is_compared_with_no_upgrade_runs(&self, invariant: &str) -> bool {
         laws::find(invariant).is_some() && !self.explicitly_limited_invariants.contains(invariant)
     }
 
     /// Whether the harm in `flaws` is attributed to the cloud provider rather than the upgrade plan. True if all faults
     /// hit a provider-managed control plane, and the only harm is time at risk of dropping requests.
-    fn is_managed_control_plane_risk(&self, faults: &[InjectedFault<'_>], flaws: &[HarmBeyondControlRuns]) -> bool {
+    fn is_managed_control_plane_risk(&self, faults: &[InjectedFault<'_>], flaws: &[HarmBeyondNoUpgradeRuns]) -> bool {
         self.is_control_plane_assumed
             && !flaws.is_empty()
             && faults.iter().all(|(fault, _)| matches!(fault.target, FaultTarget::Master(_)))
-            && flaws
-                .iter()
-                .all(|flaw| flaw.invariant == laws::NO_EXPOSURE && self.is_compared_with_control_runs(&flaw.invariant))
+            && flaws.iter().all(|flaw| {
+                flaw.invariant == laws::NO_EXPOSURE && self.is_compared_with_no_upgrade_runs(&flaw.invariant)
+            })
     }
 
     /// The ways in which `outcome` is worse than `controls`, the runs with the same faults but no upgrade.
-    fn harm_beyond_control_runs(&self, outcome: &Outcome, controls: &WorstHarm) -> Vec<HarmBeyondControlRuns> {
-        let mut all: Vec<HarmBeyondControlRuns> = Vec::new();
+    fn harm_beyond_no_upgrade_runs(&self, outcome: &Outcome, controls: &WorstHarm) -> Vec<HarmBeyondNoUpgradeRuns> {
+        let mut all: Vec<HarmBeyondNoUpgradeRuns> = Vec::new();
         for law in outcome.reasons.iter().map(|reason| &reason.law).filter(|law| *law != LIMIT) {
             let excess =
-                |app, measure, observed| HarmBeyondControlRuns { invariant: law.clone(), app, measure, observed };
+                |app, measure, observed| HarmBeyondNoUpgradeRuns { invariant: law.clone(), app, measure, observed };
             let at_risk = Span::nanos(to_nanos(outcome.requests.exposed_s));
-            if law == laws::NO_EXPOSURE && self.is_compared_with_control_runs(law) {
-                let exceeds = |excess: &HarmBeyondControlRuns| self.exceeds_harm_in_control_runs(excess, controls);
+            if law == laws::NO_EXPOSURE && self.is_compared_with_no_upgrade_runs(law) {
+                let exceeds = |excess: &HarmBeyondNoUpgradeRuns| self.exceeds_harm_without_upgrade(excess, controls);
                 let before = all.len();
                 all.extend(outcome.impact.workloads.iter().filter_map(|(app, harm)| {
                     let measures =
@@ -235,7 +235,7 @@ impl HarmClassifier {
                 all.extend(overall.filter(|overall| all.len() == before && exceeds(overall)));
             } else if law == laws::NO_EXPOSURE {
                 all.push(excess(None, HarmMetric::TimeAtRisk, at_risk));
-            } else if !(self.is_compared_with_control_runs(law) && controls.cluster_harm.laws.contains(law))
+            } else if !(self.is_compared_with_no_upgrade_runs(law) && controls.cluster_harm.laws.contains(law))
                 && all.iter().all(|known| known.invariant != *law)
             {
                 let etcd = outcome.etcd.as_ref().filter(|_| law == laws::ETCD_QUORUM);
@@ -246,7 +246,7 @@ impl HarmClassifier {
         all
     }
 
-    fn exceeds_harm_in_control_runs(&self, excess: &HarmBeyondControlRuns, controls: &WorstHarm) -> bool {
+    fn exceeds_harm_without_upgrade(&self, excess: &HarmBeyondNoUpgradeRuns, controls: &WorstHarm) -> bool {
         if excess.measure == HarmMetric::Invariant {
             return !controls.cluster_harm.laws.contains(&excess.invariant);
         }
@@ -261,7 +261,7 @@ impl HarmClassifier {
         {
             return false;
         }
-        let control = excess.worst_value_in_control_runs(controls);
+        let control = excess.worst_value_without_upgrade(controls);
         let never_recovers = controls.cluster_harm.lasts && !control.is_zero();
         let own = excess.app.and_then(|app| self.at_risk_time_limits.get(&app).copied());
         let limit = own.or(self.objective.max_exposed).unwrap_or_default()
@@ -271,27 +271,28 @@ impl HarmClassifier {
 
     /// Simulates more runs with the same faults but no upgrade, to see whether any does as much harm as `run`. Called
     /// when `run` is worse than all of `standard_controls`, the initial set of such runs.
-    fn compare_with_control_runs(
+    fn compare_with_no_upgrade_runs(
         &self,
         run: RunToClassify<'_>,
-        standard_controls: &ControlRunSample,
-    ) -> Result<HarmInControlRuns, RunError> {
+        standard_controls: &NoUpgradeRunSample,
+    ) -> Result<HarmInNoUpgradeRuns, RunError> {
         let harms = |controls: &WorstHarm| {
-            let all = self.harm_beyond_control_runs(run.outcome, controls);
+            let all = self.harm_beyond_no_upgrade_runs(run.outcome, controls);
             // If etcd lost quorum only during the upgrade, all harm is blamed on the upgrade, so compare no further
             // runs.
             let lost_quorum = all.iter().any(|excess| excess.invariant == laws::ETCD_QUORUM);
-            all.into_iter().filter(move |excess| !lost_quorum && self.is_compared_with_control_runs(&excess.invariant))
+            all.into_iter()
+                .filter(move |excess| !lost_quorum && self.is_compared_with_no_upgrade_runs(&excess.invariant))
         };
         let RunToClassify { outcome, faults, stop } = run;
-        let (controls, mut sample) = (&self.control_runs, Cow::Borrowed(standard_controls));
-        let mut paired = Some(ControlRuns::control_run_with_same_seed(faults, outcome.seed));
+        let (controls, mut sample) = (&self.no_upgrade_runs, Cow::Borrowed(standard_controls));
+        let mut paired = Some(NoUpgradeRuns::no_upgrade_run_with_same_seed(faults, outcome.seed));
         for excess in harms(&standard_controls.worst) {
             let on_hosts =
-                excess.app.map(|app| controls.control_runs_faulting_workload_nodes(app, faults)).unwrap_or_default();
+                excess.app.map(|app| controls.runs_with_faults_on_workload_nodes(app, faults)).unwrap_or_default();
             for trial in paired.take().into_iter().chain(on_hosts) {
-                if self.exceeds_harm_in_control_runs(&excess, &sample.worst)
-                    && let Some(measured) = controls.run_additional_control_run(trial, faults, stop)?
+                if self.exceeds_harm_without_upgrade(&excess, &sample.worst)
+                    && let Some(measured) = controls.simulate_extra_no_upgrade_run(trial, faults, stop)?
                 {
                     sample.to_mut().add(measured);
                 }
@@ -302,16 +303,17 @@ impl HarmClassifier {
         let mut replayed = sample.worst.clone();
         for excess in harms(&sample.worst).filter(|_| !overlapping.is_empty()) {
             for (replay, trial) in FailoverReplay::replays_at_each_time_offset(&overlapping)
-                .zip(control_runs_to_replay(&sample, &excess).into_iter().cycle())
+                .zip(no_upgrade_runs_to_replay(&sample, &excess).into_iter().cycle())
             {
-                if self.exceeds_harm_in_control_runs(&excess, &replayed)
-                    && let Some(measured) = controls.simulate_control_run(trial.clone(), faults, Some(replay), stop)?
+                if self.exceeds_harm_without_upgrade(&excess, &replayed)
+                    && let Some(measured) =
+                        controls.simulate_without_upgrade(trial.clone(), faults, Some(replay), stop)?
                 {
                     replayed.merge_max(&measured.harm);
                 }
             }
         }
-        Ok(HarmInControlRuns {
+        Ok(HarmInNoUpgradeRuns {
             without_upgrade: sample.worst.clone(),
             with_replayed_failovers: replayed,
             failovers: overlapping,
@@ -322,14 +324,14 @@ impl HarmClassifier {
         &self,
         run: RunToClassify<'_>,
         class: ViolationClass,
-        excesses: &[HarmBeyondControlRuns],
-        compared: Option<&HarmInControlRuns>,
+        excesses: &[HarmBeyondNoUpgradeRuns],
+        compared: Option<&HarmInNoUpgradeRuns>,
     ) -> Vec<Violation> {
-        let spec = self.control_runs.cluster_spec();
+        let spec = self.no_upgrade_runs.cluster_spec();
         let had = |kind| compared.is_some_and(|compared| compared.failovers.iter().any(|other| other.kind == kind));
-        let violation = |excess: &HarmBeyondControlRuns| {
+        let violation = |excess: &HarmBeyondNoUpgradeRuns| {
             let compared = compared.filter(|_| {
-                self.is_compared_with_control_runs(&excess.invariant) && excess.measure != HarmMetric::Invariant
+                self.is_compared_with_no_upgrade_runs(&excess.invariant) && excess.measure != HarmMetric::Invariant
             });
             let replayed = compared.filter(|compared| !compared.failovers.is_empty());
             let example = ViolatingRun {
@@ -341,9 +343,9 @@ impl HarmClassifier {
                 workload: excess.app.map(|app| spec.apps[app].name.clone()),
                 observed_ns: excess.observed.as_nanos(),
                 control_ns: compared
-                    .map(|compared| excess.worst_value_in_control_runs(&compared.without_upgrade).as_nanos()),
+                    .map(|compared| excess.worst_value_without_upgrade(&compared.without_upgrade).as_nanos()),
                 replayed_ns: replayed
-                    .map(|compared| excess.worst_value_in_control_runs(&compared.with_replayed_failovers).as_nanos()),
+                    .map(|compared| excess.worst_value_without_upgrade(&compared.with_replayed_failovers).as_nanos()),
                 failover: had(ControlPlaneFailoverKind::LeaderFailover),
                 reconnection: had(ControlPlaneFailoverKind::ApiReconnection),
                 lost: run.outcome.requests.lost,
@@ -370,15 +372,18 @@ fn accepted_outage_and_error_findings(scenario: &Scenario) -> BTreeSet<(AppId, S
 
 /// Selects, from the runs with the same faults but no upgrade, those that harmed the workload most. They are then
 /// repeated with the upgrade's unavoidable leader failovers and API reconnections.
-fn control_runs_to_replay<'s>(sample: &'s ControlRunSample, excess: &HarmBeyondControlRuns) -> Vec<&'s ControlRunSpec> {
-    let at_risk = HarmBeyondControlRuns { measure: HarmMetric::TimeAtRisk, ..excess.clone() };
+fn no_upgrade_runs_to_replay<'s>(
+    sample: &'s NoUpgradeRunSample,
+    excess: &HarmBeyondNoUpgradeRuns,
+) -> Vec<&'s NoUpgradeRunSpec> {
+    let at_risk = HarmBeyondNoUpgradeRuns { measure: HarmMetric::TimeAtRisk, ..excess.clone() };
 
-    let was_harmed = |harm: &WorstHarm| !at_risk.worst_value_in_control_runs(harm).is_zero();
+    let was_harmed = |harm: &WorstHarm| !at_risk.worst_value_without_upgrade(harm).is_zero();
     let mut runs = sample.runs.iter().filter(|run| !was_harmed(&sample.worst) || was_harmed(&run.harm)).collect_vec();
     runs.dyn_sort_by_key(|run| {
-        Reverse((excess.worst_value_in_control_runs(&run.harm), at_risk.worst_value_in_control_runs(&run.harm)))
+        Reverse((excess.worst_value_without_upgrade(&run.harm), at_risk.worst_value_without_upgrade(&run.harm)))
     });
-    runs.into_iter().take(MAX_REPLAYED_CONTROL_RUNS).map(|run| &run.parameters).collect_vec()
+    runs.into_iter().take(MAX_REPLAYED_NO_UPGRADE_RUNS).map(|run| &run.parameters).collect_vec()
 }
 
 /// The invariants that the scenario's `[objective.faults.N]` table for this number of faults sets a limit for.

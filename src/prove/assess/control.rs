@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
-use super::cost::{ControlRunHarm, to_nanos};
+use super::cost::{NoUpgradeHarm, to_nanos};
 use super::outage;
 use super::unavoidable::FailoverReplay;
 use crate::base::{Collect, Span, Time, Version};
@@ -22,44 +22,44 @@ use crate::world::ids::AppId;
 use crate::world::spec::Spec;
 
 /// The fewest runs per Kubernetes version that measure a fault's harm without an upgrade. A fault with more possible
-/// targets than this gets one run per target, up to `MAX_CONTROL_RUNS`.
-const MIN_CONTROL_RUNS: usize = 6;
+/// targets than this gets one run per target, up to `MAX_NO_UPGRADE_RUNS`.
+const MIN_NO_UPGRADE_RUNS: usize = 6;
 /// The most runs that measure a fault's harm without an upgrade, for each of the old and the new Kubernetes version. A
 /// few extra runs may follow that fail the nodes of a harmed workload.
-const MAX_CONTROL_RUNS: usize = 48;
+const MAX_NO_UPGRADE_RUNS: usize = 48;
 /// The most extra runs without an upgrade for one harmed workload. Each fails the node of one of the workload's pods,
 /// because in a large cluster the other runs without an upgrade may never hit those nodes.
-const MAX_CONTROL_RUN_NODES_PER_WORKLOAD: u32 = 4;
+const MAX_NO_UPGRADE_RUNS_PER_WORKLOAD: u32 = 4;
 /// How long a run without an upgrade proceeds before its first fault is injected.
-const CONTROL_RUN_WARM_UP: Span = Span::mins(2);
+const NO_UPGRADE_RUN_WARM_UP: Span = Span::mins(2);
 /// Each successive run without an upgrade injects its faults this much later. The value is not a multiple of any
 /// component's period, so the faults hit different points of heartbeat and sync cycles.
-const CONTROL_RUN_INJECTION_STAGGER: Span = Span::millis(7_300);
+const NO_UPGRADE_RUN_FAULT_DELAY_STEP: Span = Span::millis(7_300);
 
 /// A fault and the time at which the run under test injected it.
 pub(crate) type InjectedFault<'f> = (&'f FaultSpec, Time);
 
 #[derive(Clone, Debug)]
-pub(crate) struct ControlRunSpec {
+pub(crate) struct NoUpgradeRunSpec {
     /// 0 selects the cluster at its version before the upgrade, and 1 the cluster at its version after it.
     cluster_index: usize,
     seed: u64,
-    /// Delays this run's faults by this many times [`CONTROL_RUN_INJECTION_STAGGER`], to vary their timing between
+    /// Delays this run's faults by this many times [`NO_UPGRADE_RUN_FAULT_DELAY_STEP`], to vary their timing between
     /// runs.
     injection_delay_steps: u64,
     targets: Vec<FaultTarget>,
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct ControlRunResult {
-    pub(crate) parameters: ControlRunSpec,
+pub(crate) struct NoUpgradeRunResult {
+    pub(crate) parameters: NoUpgradeRunSpec,
     pub(crate) harm: WorstHarm,
 }
 
 /// The worst harm among several runs that have the same faults and no upgrade.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct WorstHarm {
-    pub(crate) cluster_harm: ControlRunHarm,
+    pub(crate) cluster_harm: NoUpgradeHarm,
     workload_harm: BTreeMap<AppId, ClientDisruption>,
 }
 
@@ -79,44 +79,44 @@ impl WorstHarm {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ControlRunSample {
-    pub(crate) runs: Vec<Arc<ControlRunResult>>,
+pub(crate) struct NoUpgradeRunSample {
+    pub(crate) runs: Vec<Arc<NoUpgradeRunResult>>,
     pub(crate) worst: WorstHarm,
 }
 
-impl ControlRunSample {
-    pub(crate) fn add(&mut self, run: Arc<ControlRunResult>) {
+impl NoUpgradeRunSample {
+    pub(crate) fn add(&mut self, run: Arc<NoUpgradeRunResult>) {
         self.worst.merge_max(&run.harm);
         self.runs.push(run);
     }
 }
 
 /// Simulates and caches runs of one scenario with faults but no upgrade, to measure what the faults do on their own.
-pub(crate) struct ControlRuns {
+pub(crate) struct NoUpgradeRuns {
     /// The cluster before the upgrade and, if the version changes, after it.
     clusters: Vec<ClusterWithoutUpgrade>,
     /// Cached runs with one fault and no upgrade. Keyed by fault kind and by group of interchangeable targets, such as
     /// all worker nodes. The group's first target identifies it.
-    standard_run_cache: Mutex<BTreeMap<String, Arc<ControlRunSample>>>,
+    standard_run_cache: Mutex<BTreeMap<String, Arc<NoUpgradeRunSample>>>,
     /// Cached extra runs with one fault and no upgrade, such as those that fail one workload's nodes. Keyed by fault
     /// kind and run parameters.
-    additional_run_cache: Mutex<BTreeMap<String, Option<Arc<ControlRunResult>>>>,
+    additional_run_cache: Mutex<BTreeMap<String, Option<Arc<NoUpgradeRunResult>>>>,
 }
 
 /// The cluster at one version, with no upgrade.
 struct ClusterWithoutUpgrade {
     scenario: Scenario,
     /// The cached initial cluster states for seeds 1, 2 and so on. Placing all pods takes longer than the run itself.
-    initial_states: [OnceLock<Result<Simulation, RunError>>; MIN_CONTROL_RUNS],
+    initial_states: [OnceLock<Result<Simulation, RunError>>; MIN_NO_UPGRADE_RUNS],
 }
 
-impl ControlRuns {
-    pub(crate) fn new(scenario: &Scenario) -> ControlRuns {
+impl NoUpgradeRuns {
+    pub(crate) fn new(scenario: &Scenario) -> NoUpgradeRuns {
         let plane = &scenario.spec.control_plane;
         let mut versions = vec![plane.from, plane.to];
         versions.dedup();
         let clusters = versions.into_iter().map(|version| ClusterWithoutUpgrade::new(scenario, version)).collect_vec();
-        ControlRuns { clusters, standard_run_cache: Mutex::default(), additional_run_cache: Mutex::default() }
+        NoUpgradeRuns { clusters, standard_run_cache: Mutex::default(), additional_run_cache: Mutex::default() }
     }
 
     pub(crate) fn cluster_spec(&self) -> &Spec {
@@ -125,11 +125,11 @@ impl ControlRuns {
 
     /// The runs without an upgrade that every run with these faults is compared with. They vary the Kubernetes version,
     /// seed, fault targets and start time, but keep the intervals between the faults.
-    pub(crate) fn standard_control_runs(
+    pub(crate) fn standard_no_upgrade_runs(
         &self,
         faults: &[InjectedFault<'_>],
         stop: &AtomicBool,
-    ) -> Result<Arc<ControlRunSample>, RunError> {
+    ) -> Result<Arc<NoUpgradeRunSample>, RunError> {
         let alike = faults
             .iter()
             .map(|(fault, _)| TargetedFault::equivalent_targets(fault.kind, fault.target, self.cluster_spec()))
@@ -140,9 +140,9 @@ impl ControlRuns {
         };
         get_cached_or_compute(&self.standard_run_cache, key, || {
             let targets = alike.iter().map(Vec::len).max().unwrap_or(1);
-            let mut sample = ControlRunSample::default();
+            let mut sample = NoUpgradeRunSample::default();
             for (cluster, index) in (0..self.clusters.len()).flat_map(|cluster| {
-                (0..targets.clamp(MIN_CONTROL_RUNS, MAX_CONTROL_RUNS)).map(move |index| (cluster, index))
+                (0..targets.clamp(MIN_NO_UPGRADE_RUNS, MAX_NO_UPGRADE_RUNS)).map(move |index| (cluster, index))
             }) {
                 // Advance through each fault's list of targets by a different step (1 for the first fault, 2 for the
                 // second), so that the runs cover different combinations of targets.
@@ -151,8 +151,8 @@ impl ControlRuns {
                 let seed = (index / targets) as u64 + 1;
                 let targets = alike.iter().enumerate().map(target).collect_vec();
                 let trial =
-                    ControlRunSpec { cluster_index: cluster, seed, injection_delay_steps: index as u64, targets };
-                if let Some(run) = self.simulate_control_run(trial, faults, None, stop)? {
+                    NoUpgradeRunSpec { cluster_index: cluster, seed, injection_delay_steps: index as u64, targets };
+                if let Some(run) = self.simulate_without_upgrade(trial, faults, None, stop)? {
                     sample.add(Arc::new(run));
                 }
             }
@@ -162,22 +162,22 @@ impl ControlRuns {
 
     /// The parameters of a run without an upgrade that has the same seed, and therefore initial pod placement, and the
     /// same fault targets as the run under test.
-    pub(crate) fn control_run_with_same_seed(faults: &[InjectedFault<'_>], seed: u64) -> ControlRunSpec {
+    pub(crate) fn no_upgrade_run_with_same_seed(faults: &[InjectedFault<'_>], seed: u64) -> NoUpgradeRunSpec {
         let targets = faults.iter().map(|(fault, _)| fault.target).collect_vec();
-        ControlRunSpec { cluster_index: 0, seed, injection_delay_steps: 0, targets }
+        NoUpgradeRunSpec { cluster_index: 0, seed, injection_delay_steps: 0, targets }
     }
 
     /// The parameters of extra runs without an upgrade, in which the node faults hit the nodes that host `app`. Empty
     /// if no fault targets a node, or if there is one fault and the standard runs already try it on every node.
-    pub(crate) fn control_runs_faulting_workload_nodes(
+    pub(crate) fn runs_with_faults_on_workload_nodes(
         &self,
         app: AppId,
         faults: &[InjectedFault<'_>],
-    ) -> Vec<ControlRunSpec> {
+    ) -> Vec<NoUpgradeRunSpec> {
         let is_node = |target: FaultTarget| matches!(target, FaultTarget::Machine { .. });
         let nodes: u32 = self.cluster_spec().pools.iter().map(|pool| pool.count).sum();
         if !faults.iter().any(|(fault, _)| is_node(fault.target))
-            || faults.len() == 1 && nodes as usize <= MAX_CONTROL_RUNS
+            || faults.len() == 1 && nodes as usize <= MAX_NO_UPGRADE_RUNS
         {
             return Vec::new();
         }
@@ -189,39 +189,40 @@ impl ControlRuns {
             };
             let targets = (first..).zip(faults).map(target).collect_vec();
             let cluster_index = self.clusters.len() - 1;
-            ControlRunSpec { cluster_index, seed: 1, injection_delay_steps: u64::from(first), targets }
+            NoUpgradeRunSpec { cluster_index, seed: 1, injection_delay_steps: u64::from(first), targets }
         };
-        (0..replicas.min(MAX_CONTROL_RUN_NODES_PER_WORKLOAD)).map(trial).collect_vec()
+        (0..replicas.min(MAX_NO_UPGRADE_RUNS_PER_WORKLOAD)).map(trial).collect_vec()
     }
 
     /// Simulates one more run with these faults and no upgrade, or returns it from the cache. `None` if the cluster
     /// cannot become healthy.
-    pub(crate) fn run_additional_control_run(
+    pub(crate) fn simulate_extra_no_upgrade_run(
         &self,
-        parameters: ControlRunSpec,
+        parameters: NoUpgradeRunSpec,
         faults: &[InjectedFault<'_>],
         stop: &AtomicBool,
-    ) -> Result<Option<Arc<ControlRunResult>>, RunError> {
+    ) -> Result<Option<Arc<NoUpgradeRunResult>>, RunError> {
         let key = match faults {
             [(fault, _)] if parameters.seed == 1 => Some(format!("{} {parameters:?}", fault.kind.entry.name)),
             _ => None,
         };
         get_cached_or_compute(&self.additional_run_cache, key, || {
-            Ok(self.simulate_control_run(parameters, faults, None, stop)?.map(Arc::new))
+            Ok(self.simulate_without_upgrade(parameters, faults, None, stop)?.map(Arc::new))
         })
     }
 
     /// Simulates one run with these faults and no upgrade, adding the leader failovers and API reconnections of
     /// `replay`. `None` if the cluster cannot become healthy.
-    pub(crate) fn simulate_control_run(
+    pub(crate) fn simulate_without_upgrade(
         &self,
-        parameters: ControlRunSpec,
+        parameters: NoUpgradeRunSpec,
         faults: &[InjectedFault<'_>],
         replay: Option<FailoverReplay<'_>>,
         stop: &AtomicBool,
-    ) -> Result<Option<ControlRunResult>, RunError> {
+    ) -> Result<Option<NoUpgradeRunResult>, RunError> {
         let first = faults.iter().map(|(_, at)| *at).min().unwrap_or_default();
-        let begin = Time::ZERO + CONTROL_RUN_WARM_UP + CONTROL_RUN_INJECTION_STAGGER * parameters.injection_delay_steps;
+        let begin =
+            Time::ZERO + NO_UPGRADE_RUN_WARM_UP + NO_UPGRADE_RUN_FAULT_DELAY_STEP * parameters.injection_delay_steps;
         let moved = |at: Time| Time::from_nanos((begin.nanos() + at.nanos()).saturating_sub(first.nanos()));
         let over = faults.iter().map(|(fault, at)| moved(*at) + fault.lasting.unwrap_or_default()).max();
         let cluster = &self.clusters[parameters.cluster_index];
@@ -239,7 +240,7 @@ impl ControlRuns {
             .iter()
             .find_map(|it| if let FaultTarget::Master(master) = it { Some(*master) } else { None });
         for (at, change) in
-            replay.map(|replay| replay.disturbances_replaying_failovers(&scenario.spec, failing)).unwrap_or_default()
+            replay.map(|replay| replay.cluster_changes_to_replay(&scenario.spec, failing)).unwrap_or_default()
         {
             run.schedule_scripted_change(moved(at), change);
         }
@@ -251,9 +252,9 @@ impl ControlRuns {
         let lasts = run.is_exposed() && replay.is_none();
         let outcome = run.with_summary_statistics_only().complete(&scenario, RunOptions::default())?.outcome;
         let laws = outcome.reasons.into_iter().map(|reason| reason.law).collect_set();
-        let cost = ControlRunHarm { exposed: to_nanos(outcome.requests.exposed_s), lasts, laws };
+        let cost = NoUpgradeHarm { exposed: to_nanos(outcome.requests.exposed_s), lasts, laws };
         let harm = WorstHarm { cluster_harm: cost, workload_harm: outcome.impact.workloads };
-        Ok(Some(ControlRunResult { parameters, harm }))
+        Ok(Some(NoUpgradeRunResult { parameters, harm }))
     }
 }
 
@@ -310,12 +311,12 @@ mod tests {
     use crate::scenario::{self, shipped};
 
     #[test]
-    fn interrupted_control_runs_end_at_once_and_are_not_cached() {
+    fn interrupted_no_upgrade_runs_end_at_once_and_are_not_cached() {
         let crash = ["fault=[{ kind = 'pod-crash', target = 'web-0', at = '10s' }]".to_owned()];
         let scenario = scenario::parse("book.toml", shipped::find("book-ch18").unwrap().text, &crash, None).unwrap();
-        let controls = ControlRuns::new(&scenario);
+        let controls = NoUpgradeRuns::new(&scenario);
         let sample =
-            |stop| controls.standard_control_runs(&[(&scenario.faults[0], Time::ZERO)], &AtomicBool::new(stop));
+            |stop| controls.standard_no_upgrade_runs(&[(&scenario.faults[0], Time::ZERO)], &AtomicBool::new(stop));
         assert!(matches!(sample(true), Err(RunError::Stopped { at }) if at == Time::ZERO));
         assert!(sample(false).unwrap().worst.cluster_harm.exposed > 0);
     }

@@ -7,11 +7,11 @@ use serde::{Deserialize, Serialize};
 use crate::base::Span;
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{ControlRunHarm as Cost, FaultTimeAtRisk as Ordinary};
+pub use self::{FaultTimeAtRisk as Ordinary, NoUpgradeHarm as Cost};
 
 /// The worst harm that a set of faults does to the whole cluster in runs without an upgrade.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct ControlRunHarm {
+pub struct NoUpgradeHarm {
     /// The longest time at risk of dropping requests in any run with these faults but no upgrade, in nanoseconds.
     pub exposed: u64,
     /// Whether some run with these faults but no upgrade never recovered.
@@ -20,7 +20,7 @@ pub struct ControlRunHarm {
     pub laws: BTreeSet<String>,
 }
 
-impl ControlRunHarm {
+impl NoUpgradeHarm {
     /// The longest time at risk of dropping requests that is attributed to the faults rather than the upgrade, in
     /// nanoseconds. `None` if a run without an upgrade never recovered.
     pub(in crate::prove) fn tolerated_time_at_risk_ns(&self) -> Option<u64> {

@@ -35,14 +35,17 @@ pub fn with_objective_for(scenario: &Scenario, ask: &ProveOptions, faults: u32, 
 }
 
 /// Describes each pass criterion of a scenario (its `[objective]` table).
-pub(in crate::prove) fn describe_pass_criteria(scenario: &Scenario, compares_with_control_runs: bool) -> Vec<String> {
+pub(in crate::prove) fn describe_pass_criteria(
+    scenario: &Scenario,
+    compares_with_no_upgrade_runs: bool,
+) -> Vec<String> {
     let objective = &scenario.objective;
     let mut clauses = Vec::new();
     let asks = |law: &str| objective.laws.contains(&law);
     if let Some(most) = objective.max_lost.filter(|_| asks(laws::NO_LOSS)) {
         clauses.push(format!("at most {most} requests lost"));
     }
-    if compares_with_control_runs && objective.max_exposed.is_some() && asks(laws::NO_EXPOSURE) {
+    if compares_with_no_upgrade_runs && objective.max_exposed.is_some() && asks(laws::NO_EXPOSURE) {
         clauses.push(
             "no workload is at risk of dropping requests, or has a total outage, for longer than in a control run"
                 .to_owned(),

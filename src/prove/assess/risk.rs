@@ -410,7 +410,7 @@ impl WorstRun {
         let seconds = |nanos: u64| Span::nanos(nanos).as_secs_f64();
         WorstRun {
             seed: example.seed,
-            faults: example.faults.iter().map(format_fault_keys).collect_vec(),
+            faults: example.faults.iter().map(format_fault_as_toml).collect_vec(),
             invariant: example.invariant.clone(),
             measure: example.measure,
             workload: example.workload.clone(),
@@ -424,7 +424,7 @@ impl WorstRun {
 }
 
 /// The keys of a `[[fault]]` table on one line.
-pub(in crate::prove) fn format_fault_keys(keys: &FaultKeys) -> String {
+pub(in crate::prove) fn format_fault_as_toml(keys: &FaultKeys) -> String {
     keys.iter().map(|(key, value)| format!("{key} = {value}")).collect_vec().join(", ")
 }
 

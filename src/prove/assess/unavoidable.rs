@@ -56,14 +56,14 @@ impl<'h> FailoverReplay<'h> {
 
     /// The timed cluster changes that replay the leader failovers and API reconnections. Times refer to the run with
     /// the upgrade. `failing_control_plane_node` is the control-plane node that a fault hits, if any.
-    pub(crate) fn disturbances_replaying_failovers(
+    pub(crate) fn cluster_changes_to_replay(
         self,
         spec: &Spec,
         failing_control_plane_node: Option<MasterId>,
     ) -> Vec<(Time, ScriptedClusterChange)> {
         let apply = ScriptedClusterChange::ApplyDisturbance;
         let mut all =
-            self.disturbances_for_failover_delays(spec).into_iter().map(|(at, it)| (at, apply(it))).collect_vec();
+            self.controller_restarts_and_api_delays(spec).into_iter().map(|(at, it)| (at, apply(it))).collect_vec();
         let Some(master) = failing_control_plane_node else { return all };
         // The worst case is a node that fails while its API server is shutting down, because the clients have then
         // already missed heartbeats. Reproduce it: move all clients to that node's API server, and restart the server.
@@ -85,7 +85,7 @@ impl<'h> FailoverReplay<'h> {
         Time::from_nanos(at.nanos().saturating_add_signed(self.shift_s * 1_000_000_000))
     }
 
-    fn disturbances_for_failover_delays(self, spec: &Spec) -> Vec<(Time, Disturbance)> {
+    fn controller_restarts_and_api_delays(self, spec: &Spec) -> Vec<(Time, Disturbance)> {
         let periods = |kind| self.failovers.iter().filter(move |failover| failover.kind == kind);
         let mut all = Vec::new();
         let mut on_every_replica = |at: Time, disturbance: &dyn Fn(MasterId) -> Disturbance| {

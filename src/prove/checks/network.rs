@@ -57,7 +57,7 @@ pub(super) fn check_cached_pod_addresses(index: &ScenarioIndex<'_>) -> MessagesW
 
 pub(super) fn check_vip_on_node_without_pod(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     check_workloads_with_clients(index, Cause::L2AnnouncedWithoutPod, |id, app| {
-        index.can_podless_node_announce_vip(id).then(|| {
+        index.can_node_without_pod_announce_vip(id).then(|| {
             format!(
                 "the Service of workload `{}` has externalTrafficPolicy: Local, but a node without one of its pods can \
                  announce its address and then drops all traffic",

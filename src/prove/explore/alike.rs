@@ -25,9 +25,9 @@ pub use self::{InjectionCoverage as Reach, SearchOptions as Manner, Shard as Par
 
 /// About how many randomly chosen fault injections are simulated to the end of the upgrade. They check that no failure
 /// is missed by skipping similar injections, or by stopping a run once the cluster has recovered.
-const FAULTS_TO_CROSS_CHECK_WITH_FULL_RUNS: u64 = 64;
+const RANDOM_FAULTS_TO_SIMULATE_IN_FULL: u64 = 64;
 /// With at most this many possible fault injections, none is skipped, because simulating all takes only seconds.
-const MAX_EXHAUSTIVE_FAULT_INJECTIONS: u64 = 40_000;
+const MAX_INJECTIONS_WITHOUT_SKIPPING: u64 = 40_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::prove) enum FaultInjectionRole {
@@ -110,7 +110,7 @@ impl EquivalenceClasses {
             .map(|one| (index_or_push(&mut kinds, one.kind.entry.name), index_or_push(&mut targets, one.target)));
         let targeted_faults = places.collect_vec();
         let mut draw = Draws::new(ENUMERATED_SEED, 1).at(0, Name::new("a check of alike faults"), 0);
-        let drawn = (0..FAULTS_TO_CROSS_CHECK_WITH_FULL_RUNS).map(|_| draw.below(expected_injections)).collect_set();
+        let drawn = (0..RANDOM_FAULTS_TO_SIMULATE_IN_FULL).map(|_| draw.below(expected_injections)).collect_set();
         EquivalenceClasses {
             injection_coverage,
             workload_classes: equivalence_classes(spec),
@@ -158,7 +158,7 @@ impl EquivalenceClasses {
                 self.seen_injections += 1;
                 let counts = &mut counts[classes[*target] + kind];
                 *counts += 1;
-                let runs_all = self.expected_injections <= MAX_EXHAUSTIVE_FAULT_INJECTIONS;
+                let runs_all = self.expected_injections <= MAX_INJECTIONS_WITHOUT_SKIPPING;
                 selections.push(match is_drawn {
                     true => FaultInjectionRole::CrossCheck,
                     false if runs_all || should_simulate_nth_equivalent_fault(*counts) => {

@@ -13,7 +13,7 @@ use crate::prove::assess::classify::HarmClassifier;
 use crate::prove::assess::cost::to_nanos;
 use crate::prove::options::{ENUMERATED_SEED, InjectionCoverage};
 use crate::prove::placement::TargetedFault;
-use crate::prove::runs::batch::{RunResult, SearchFailure, catch_enumerated_run_failure, catch_run_failure, run_seed};
+use crate::prove::runs::batch::{RunResult, SearchFailure, catch_fixed_seed_run_failure, catch_run_failure, run_seed};
 use crate::prove::runs::tally::RunSummary;
 use crate::scenario::Scenario;
 use crate::sim::{
@@ -29,11 +29,11 @@ const MAX_RUN_FORKS_PER_BATCH: usize = 48;
 pub const MAX_EXHAUSTIVE_INJECTIONS: u64 = 400_000;
 /// The most fault injections that are considered when similar ones are skipped ([`InjectionCoverage::Classes`]). If
 /// there would be more, only every n-th injection time is used.
-const MAX_FAULTS_WITH_EQUIVALENCE_CLASSES: u64 = 100_000_000;
+const MAX_INJECTIONS_BEFORE_DEDUPLICATION: u64 = 100_000_000;
 
 /// The inputs of a search that tries each fault kind, target and time. All its runs use one seed, [`ENUMERATED_SEED`].
 #[derive(Clone, Copy)]
-pub(crate) struct FaultEnumeration<'a> {
+pub(crate) struct FaultSearchInputs<'a> {
     /// The scenario, with the pass criteria for the number of faults in each run.
     pub(crate) scenario: &'a Scenario,
     pub(crate) classifier: &'a HarmClassifier,
@@ -42,9 +42,9 @@ pub(crate) struct FaultEnumeration<'a> {
     pub(crate) stop: &'a AtomicBool,
 }
 
-impl FaultEnumeration<'_> {
+impl FaultSearchInputs<'_> {
     pub(super) fn start_fault_free_run(&self) -> Result<Simulation, SearchFailure> {
-        catch_enumerated_run_failure(|| Simulation::new(self.scenario, ENUMERATED_SEED, false))
+        catch_fixed_seed_run_failure(|| Simulation::new(self.scenario, ENUMERATED_SEED, false))
     }
 
     pub(super) fn new_equivalence_classes(&self, expected_injections: u64) -> EquivalenceClasses {
@@ -59,7 +59,7 @@ impl FaultEnumeration<'_> {
         faults: &[(&FaultSpec, Time)],
         reference: Option<&FaultFreeReference>,
     ) -> RunResult {
-        let FaultEnumeration { scenario, classifier, stop, .. } = *self;
+        let FaultSearchInputs { scenario, classifier, stop, .. } = *self;
         let keys = || faults.iter().map(|(fault, _)| fault.keys(&scenario.spec)).collect_vec();
         let (fork, options) = (|| make_fork().with_summary_statistics_only(), RunOptions::cancellable(stop));
         catch_run_failure(ENUMERATED_SEED, keys, || {
@@ -75,7 +75,7 @@ impl FaultEnumeration<'_> {
 }
 
 pub(crate) struct SingleFaultContext<'a> {
-    pub(super) inputs: FaultEnumeration<'a>,
+    pub(super) inputs: FaultSearchInputs<'a>,
     /// The specification of each fault kind on each target. Cached, because building one parses default settings.
     faults: Vec<FaultSpec>,
     pub(crate) injection_points: InjectionTimes,
@@ -90,8 +90,8 @@ pub(crate) struct SingleFaultContext<'a> {
 
 impl<'a> SingleFaultContext<'a> {
     /// Runs the scenario without faults to find the times at which to inject them.
-    pub(crate) fn from_fault_free_run(inputs: FaultEnumeration<'a>) -> Result<SingleFaultContext<'a>, SearchFailure> {
-        let FaultEnumeration { scenario, targeted_faults, stop, .. } = inputs;
+    pub(crate) fn from_fault_free_run(inputs: FaultSearchInputs<'a>) -> Result<SingleFaultContext<'a>, SearchFailure> {
+        let FaultSearchInputs { scenario, targeted_faults, stop, .. } = inputs;
         let FinishedRun { outcome, trace } = run_seed(scenario, ENUMERATED_SEED, true, stop)?;
         let injection_points = trace.map(|trace| InjectionTimes::of(&outcome, &trace)).unwrap_or_default();
         let injections = injection_points.count() * targeted_faults.len() as u64;
@@ -103,7 +103,7 @@ impl<'a> SingleFaultContext<'a> {
         let record = || FaultFreeReference::record_fault_free_run(scenario, ENUMERATED_SEED, granularity, options);
         let (max_injections, fault_free_health) = match inputs.coverage {
             InjectionCoverage::Every => (MAX_EXHAUSTIVE_INJECTIONS, None),
-            InjectionCoverage::Classes => (MAX_FAULTS_WITH_EQUIVALENCE_CLASSES, catch_enumerated_run_failure(record)?),
+            InjectionCoverage::Classes => (MAX_INJECTIONS_BEFORE_DEDUPLICATION, catch_fixed_seed_run_failure(record)?),
         };
         Ok(SingleFaultContext {
             inputs,
@@ -144,7 +144,7 @@ fn failover_and_drain_periods(outcome: &Outcome) -> Vec<(&'static str, Vec<(Time
 
 #[derive(Clone, Copy)]
 pub(crate) struct FaultInjection {
-    /// The fault kind and target to inject, as an index into [`FaultEnumeration::targeted_faults`].
+    /// The fault kind and target to inject, as an index into [`FaultSearchInputs::targeted_faults`].
     fault_index: usize,
     trigger: Trigger,
 }
@@ -173,7 +173,7 @@ impl PausedRunFork {
         self.representatives.iter().map(move |placed| (self, placed))
     }
 
-    pub(crate) fn cross_check_injections(&self) -> impl Iterator<Item = PausedRunAndFaultToInject<'_>> {
+    pub(crate) fn injections_to_run_in_full(&self) -> impl Iterator<Item = PausedRunAndFaultToInject<'_>> {
         self.cross_check_sample.iter().map(move |placed| (self, placed))
     }
 
@@ -260,11 +260,11 @@ impl<'a> RunForkGenerator<'a> {
     /// Advances the fault-free run, and returns paused copies of it that together have about `size` faults to inject.
     /// Returns fewer if the search is cancelled, and `None` once the upgrade has ended.
     pub(crate) fn next_batch(&mut self, size: usize) -> Result<Option<Vec<PausedRunFork>>, SearchFailure> {
-        let FaultEnumeration { scenario, stop, .. } = self.context.inputs;
+        let FaultSearchInputs { scenario, stop, .. } = self.context.inputs;
         let (mut batch, mut standing) = (Vec::new(), 0);
         while batch.len() < MAX_RUN_FORKS_PER_BATCH && standing < size && !stop.load(Ordering::Relaxed) {
             let until = self.pending_points.first_key_value().map_or(Time::NEVER, |((at, _), _)| *at);
-            let fork = match catch_enumerated_run_failure(|| self.fault_free_run.advance(scenario, until))? {
+            let fork = match catch_fixed_seed_run_failure(|| self.fault_free_run.advance(scenario, until))? {
                 PauseReason::Ended => return Ok((!batch.is_empty()).then_some(batch)),
                 PauseReason::Moment => self
                     .pending_points
@@ -379,13 +379,13 @@ impl PendingInjectionPoint {
 
 /// Calls `test` with the single faults of one kind in the scenario `book-ch18`.
 #[cfg(test)]
-pub(super) fn with_book_scenario(kind: &str, coverage: InjectionCoverage, test: fn(&SingleFaultContext<'_>)) {
+pub(super) fn with_example_scenario(kind: &str, coverage: InjectionCoverage, test: fn(&SingleFaultContext<'_>)) {
     let text = crate::scenario::shipped::find("book-ch18").unwrap().text;
     let scenario = &crate::scenario::parse("book.toml", text, &[], None).unwrap();
     let kinds = crate::prove::ask::kinds(&[kind.to_owned()]).unwrap();
     let targeted_faults = &TargetedFault::all(&kinds, &scenario.spec);
     let (classifier, stop) = (&HarmClassifier::new(scenario, 1), &AtomicBool::new(false));
-    let inputs = FaultEnumeration { scenario, classifier, targeted_faults, coverage, stop };
+    let inputs = FaultSearchInputs { scenario, classifier, targeted_faults, coverage, stop };
     test(&SingleFaultContext::from_fault_free_run(inputs).unwrap());
 }
 
@@ -396,7 +396,7 @@ mod tests {
 
     #[test]
     fn a_forked_run_equals_a_full_run_with_the_same_fault() {
-        with_book_scenario("orchestrator-crash", InjectionCoverage::Every, |context| {
+        with_example_scenario("orchestrator-crash", InjectionCoverage::Every, |context| {
             let scenario = context.inputs.scenario;
             let mut forks = RunForkGenerator::new(context, FaultKindSubset::All).unwrap();
             while let Some(batch) = forks.next_batch(usize::MAX).unwrap() {

@@ -6,14 +6,14 @@
 //! similar faults are injected.
 
 use super::alike::{EquivalenceClasses, FaultInjectionRole, InjectionPoint};
-use super::forks::FaultEnumeration;
+use super::forks::FaultSearchInputs;
 use crate::base::{Collect, Name, Span, Time};
 use crate::engine::Draws;
 use crate::fault::{FaultSpec, Trigger};
 use crate::prove::options::{ENUMERATED_SEED, InjectionCoverage};
 use crate::prove::progress;
 use crate::prove::runs::batch::{
-    BatchRunner, RunResult, SearchFailure, aggregate_runs, catch_enumerated_run_failure, catch_run_failure,
+    BatchRunner, RunResult, SearchFailure, aggregate_runs, catch_fixed_seed_run_failure, catch_run_failure,
     none_if_timed_out,
 };
 use crate::prove::runs::tally::{BatchResult, RunAggregator, RunTotals};
@@ -59,14 +59,14 @@ struct FirstFaultOfPair {
     fault_index: usize,
 }
 
-pub(in crate::prove) fn enumerate_fault_pairs(
-    inputs: FaultEnumeration<'_>,
+pub(in crate::prove) fn search_fault_pairs(
+    inputs: FaultSearchInputs<'_>,
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<FaultPairResults, SearchFailure> {
     let scenario = inputs.scenario;
     let reference = match inputs.coverage {
         InjectionCoverage::Classes => {
-            catch_enumerated_run_failure(|| FaultFreeReference::of(scenario, ENUMERATED_SEED))?
+            catch_fixed_seed_run_failure(|| FaultFreeReference::of(scenario, ENUMERATED_SEED))?
         }
         InjectionCoverage::Every => None,
     };
@@ -76,7 +76,7 @@ pub(in crate::prove) fn enumerate_fault_pairs(
     let (mut instants, mut firsts) = (0, 0);
     let (mut paused_runs, mut waiting) = (Vec::new(), Vec::new());
     loop {
-        let pause = catch_enumerated_run_failure(|| run.advance(scenario, Time::NEVER))?;
+        let pause = catch_fixed_seed_run_failure(|| run.advance(scenario, Time::NEVER))?;
         let ended = !matches!(pause, PauseReason::Phases(_));
         if let PauseReason::Phases(phases) = pause {
             for phase in phases.into_iter().filter(|phase| phase.unit.is_some()) {
@@ -129,7 +129,7 @@ fn faults_to_inject(classes: &mut EquivalenceClasses, run: &Simulation, phase: &
 }
 
 struct FaultPairSearch<'a> {
-    inputs: FaultEnumeration<'a>,
+    inputs: FaultSearchInputs<'a>,
     /// The cluster's health over the fault-free run. A run with faults is compared with it, and stops once it has
     /// recovered. `None` if runs must continue to the end of the upgrade.
     reference: Option<FaultFreeReference>,

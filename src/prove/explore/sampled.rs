@@ -65,7 +65,7 @@ impl SeedSampler {
         runner: &mut BatchRunner<'_, '_>,
     ) -> Result<(), SearchFailure> {
         let faults = options.fault_count;
-        let what = progress::sampling_stage_name(faults);
+        let what = progress::sampling_progress_label(faults);
         let most = *options.seed_count_range.end();
         while self.needs_more_seeds(options) && self.last_seed < last_seed && !runner.poll_is_out_of_time() {
             runner.report_progress(&what, self.run_counts.runs, most);

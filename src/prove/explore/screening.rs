@@ -20,7 +20,7 @@ pub(in crate::prove) const SEARCH_VERSION_WITH_FAULT_SAMPLE: u32 = 4;
 
 /// If fault-free runs average at least this many simulation events, a sample of faults is tried before the slow full
 /// search. At this size, the default number of seeds takes over a minute of CPU time. An estimate.
-const MIN_EVENTS_PER_RUN_TO_SAMPLE_FAULTS: u64 = 20_000;
+const LARGE_CLUSTER_MIN_EVENTS_PER_RUN: u64 = 20_000;
 
 /// About how many single-fault runs are sampled on a large cluster, to find a failure before the slow full search. They
 /// take under two CPU minutes on 30 nodes. An estimate.
@@ -34,8 +34,8 @@ pub(crate) enum SampleFaultsBeforeFullSearch {
 }
 
 /// Whether the totals of the fault-free runs show that a full search would be slow.
-pub(in crate::prove) fn has_enough_events_to_sample_faults(fault_free: &RunTotals) -> bool {
-    fault_free.events / fault_free.runs.max(1) >= MIN_EVENTS_PER_RUN_TO_SAMPLE_FAULTS
+pub(in crate::prove) fn would_full_fault_search_be_slow(fault_free: &RunTotals) -> bool {
+    fault_free.events / fault_free.runs.max(1) >= LARGE_CLUSTER_MIN_EVENTS_PER_RUN
 }
 
 /// Simulates an evenly spaced sample of all single faults, and returns the result only if a sampled run fails.
@@ -81,12 +81,12 @@ fn run_single_fault_sample(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::prove::explore::forks::with_book_scenario;
+    use crate::prove::explore::forks::with_example_scenario;
     use crate::prove::{ExecOptions, InjectionCoverage, NoJournal};
 
     #[test]
     fn fault_sample_has_the_requested_size_and_finds_quorum_loss_of_a_three_member_etcd() {
-        with_book_scenario("etcd-member-stop", InjectionCoverage::Classes, |context| {
+        with_example_scenario("etcd-member-stop", InjectionCoverage::Classes, |context| {
             assert!(context.injection_count() > 400);
             let stop = context.inputs.stop;
             let mut exec =

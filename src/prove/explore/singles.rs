@@ -77,7 +77,7 @@ pub struct SkippedInjections {
 
 /// Tries each fault kind, target and injection time, with one fault per run. The result is partial if the time budget
 /// runs out or, with `fail_fast`, if a run fails.
-pub(in crate::prove) fn enumerate_single_faults(
+pub(in crate::prove) fn search_single_faults(
     context: &SingleFaultContext<'_>,
     fail_fast: bool,
     runner: &mut BatchRunner<'_, '_>,
@@ -109,7 +109,7 @@ fn run_single_fault_batches(
             let representatives = batch.iter().flat_map(PausedRunFork::representative_injections).collect_vec();
             totals.add_tally(&run(EQUIVALENT_FAULTS_BATCH_PREFIX, reference, &representatives)?);
             skipped.left_out = skipped_before + forks.skipped_injections;
-            let sample = batch.iter().flat_map(PausedRunFork::cross_check_injections).collect_vec();
+            let sample = batch.iter().flat_map(PausedRunFork::injections_to_run_in_full).collect_vec();
             if !sample.is_empty() {
                 let full_runs = run(FULL_LENGTH_RUN_BATCH_NAME_PREFIX, None, &sample)?;
                 skipped.checked += full_runs.runs;

@@ -13,7 +13,7 @@ use crate::observe::laws::{self, Completion};
 use crate::observe::tell;
 use crate::observe::trace::Record;
 use crate::prove::assess::classify::HarmClassifier;
-use crate::prove::assess::risk::format_fault_keys;
+use crate::prove::assess::risk::format_fault_as_toml;
 use crate::prove::runs::batch::{BatchRunner, SearchFailure, catch_run_failure};
 use crate::prove::runs::tally::{FaultKeys, RefutingRun};
 use crate::prove::{edit, explain};
@@ -130,7 +130,7 @@ pub(in crate::prove) fn build_counterexample(
     }
     let plans_own = OriginalFailure {
         seed: failing_run.seed,
-        faults: failing_run.faults.iter().map(format_fault_keys).collect_vec(),
+        faults: failing_run.faults.iter().map(format_fault_as_toml).collect_vec(),
         message: failing_run.message.clone(),
         chain: chain.unwrap_or_default(),
         ordinary_s: failing_run.ordinary.as_ref().filter(|cost| !cost.lasts).map(|cost| cost.exposed as f64 / 1e9),

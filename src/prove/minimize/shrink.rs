@@ -26,7 +26,7 @@ const MAX_MINIMIZATION_RUNS: u64 = 600;
 /// The most simulation events over all minimization runs. This is a few seconds of work, whatever the cluster's size.
 const MAX_MINIMIZATION_EVENTS: u64 = 8_000_000;
 /// Above this number of workloads, minimization removes them in chunks rather than one by one.
-const BULK_REMOVAL_WORKLOAD_THRESHOLD: usize = 8;
+const MAX_WORKLOADS_TO_REMOVE_ONE_BY_ONE: usize = 8;
 
 /// Fault kinds from the smallest blast radius to the largest: a process, a pod, a node, a zone.
 const FAULT_KINDS_BY_BLAST_RADIUS: [&str; 12] = [
@@ -180,7 +180,7 @@ impl<'s> Minimizer<'s> {
             edit::remove_value_at_path(&mut fault_free, fault);
         }
         edit::set_key(&mut fault_free, "objective", self.fault_free_objective.clone());
-        Ok(self.simulate_smaller(&fault_free)?.is_some_and(|outcome| outcome.verdict == Verdict::Holds))
+        Ok(self.try_simulate_scenario(&fault_free)?.is_some_and(|outcome| outcome.verdict == Verdict::Holds))
     }
 
     /// Whether the smaller scenario's run still violates the invariant after discounting the harm that the same faults
@@ -209,7 +209,7 @@ impl<'s> Minimizer<'s> {
     }
 
     /// Simulates the scenario in `table`. `None` if it is invalid, never becomes healthy or hits a simulator error.
-    fn simulate_smaller(&mut self, table: &Table) -> Result<Option<Outcome>, SearchFailure> {
+    fn try_simulate_scenario(&mut self, table: &Table) -> Result<Option<Outcome>, SearchFailure> {
         if self.stop.load(Ordering::Relaxed) {
             return Err(SearchFailure::Stopped);
         }
@@ -231,7 +231,7 @@ impl<'s> Minimizer<'s> {
 
     /// The smaller scenario's outcome, if it violates the original invariant with the same main cause of lost requests.
     fn failing_outcome(&mut self, table: &Table) -> Result<Option<Outcome>, SearchFailure> {
-        let outcome = self.simulate_smaller(table)?;
+        let outcome = self.try_simulate_scenario(table)?;
         let outcome = outcome.filter(|outcome| self.blamed_runbook_lines(outcome) == self.runbook_lines);
         Ok(outcome.filter(|outcome| self.violates_target_invariant(outcome) && self.has_same_loss_cause(outcome)))
     }
@@ -242,7 +242,7 @@ impl<'s> Minimizer<'s> {
         for fault in &faults[self.original.scenario_faults.min(faults.len())..] {
             let mut without = table.clone();
             edit::remove_value_at_path(&mut without, fault);
-            let outcome = self.simulate_smaller(&without)?;
+            let outcome = self.try_simulate_scenario(&without)?;
             if outcome.is_none_or(|outcome| self.violates_target_invariant(&outcome)) {
                 return Ok(false);
             }
@@ -350,7 +350,7 @@ impl<'s> Minimizer<'s> {
         let apps = |table: &Table| edit::child_paths(table, &key_path(&["app"]));
         let (all, told) = (apps(&self.table).len(), self.applied_steps.len());
         let mut size = all.div_ceil(2);
-        while size > 1 && apps(&self.table).len() > BULK_REMOVAL_WORKLOAD_THRESHOLD {
+        while size > 1 && apps(&self.table).len() > MAX_WORKLOADS_TO_REMOVE_ONE_BY_ONE {
             for some in apps(&self.table).rchunks(size) {
                 let mut table = self.table.clone();
                 some.iter().for_each(|app| _ = edit::remove_value_at_path(&mut table, app));
@@ -521,11 +521,11 @@ at = "workers-1:gate"
         let mut fault_free = table.clone();
         edit::remove_value_at_path(&mut fault_free, &key_path(&["fault"]));
         let with = minimizer
-            .simulate_smaller(&table)
+            .try_simulate_scenario(&table)
             .expect("the scenario runs")
             .and_then(|outcome| main_loss_cause(&outcome));
         let without = minimizer
-            .simulate_smaller(&fault_free)
+            .try_simulate_scenario(&fault_free)
             .expect("the scenario runs")
             .and_then(|outcome| main_loss_cause(&outcome));
         assert!(without.is_some() && with != without, "main loss cause with the fault: {with:?}, without: {without:?}");

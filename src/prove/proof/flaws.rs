@@ -16,7 +16,7 @@ use crate::prove::minimize::counterexample::with_faults;
 use crate::prove::progress;
 use crate::prove::remedies::{self, Cause, ScenarioIndex, SettingChange};
 use crate::prove::report::Proof;
-use crate::prove::runs::batch::{ExecOptions, NoJournal, SearchFailure, catch_enumerated_run_failure};
+use crate::prove::runs::batch::{ExecOptions, NoJournal, SearchFailure, catch_fixed_seed_run_failure};
 use crate::scenario::{self, Scenario};
 use crate::sim::{self, RunOptions};
 
@@ -27,9 +27,9 @@ const MAX_FLAWS_TO_TEST_FIXES_FOR: usize = 4;
 /// The most candidate fixes that are tested after a fault search. Each test repeats the search for one fault kind.
 const MAX_CANDIDATE_FIXES: usize = 6;
 /// The most suggested remedies that are combined into one fix. Another is added as long as the fault still does harm.
-const MAX_STACKED_REMEDIES_PER_FIX: usize = 3;
+const MAX_REMEDIES_COMBINED_IN_ONE_FIX: usize = 3;
 /// The number of random seeds that a quick fault search samples besides its systematic fault injections.
-const QUICK_PROOF_SEEDS: u64 = 8;
+const QUICK_SEARCH_SEED_COUNT: u64 = 8;
 
 /// Diagnoses the flaws (avoidable harm from faults). The result has one entry per flaw, which is `None` if the flaw's
 /// run was not replayed.
@@ -137,7 +137,7 @@ pub(crate) fn add_causes_and_fixes(
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct FixProofCacheKey {
+struct FixTestCacheKey {
     set_arguments: Vec<String>,
     fault_kind: &'static str,
     /// Whether the fix must also be tested on random seeds, because only those show the harm.
@@ -152,7 +152,7 @@ struct FixTester<'a, 'w> {
     execution_options: &'a ExecOptions<'w>,
     /// The flaws (avoidable harm from faults) that remain with each tested fix. `None` if the changed scenario could
     /// not be tested with faults.
-    remaining_risks_by_fix: BTreeMap<FixProofCacheKey, Option<Vec<Risk>>>,
+    remaining_risks_by_fix: BTreeMap<FixTestCacheKey, Option<Vec<Risk>>>,
     /// The changes that were found to keep etcd's quorum under a fault, and the scenario with those changes applied.
     quorum_fix: Option<(Vec<SettingChange>, Scenario)>,
 }
@@ -165,19 +165,19 @@ impl FixTester<'_, '_> {
         // were already found to keep the quorum.
         let base = self.quorum_fix.clone().filter(|_| flaw.control_plane);
         let (mut changes, mut changed) = base.unwrap_or_else(|| (Vec::new(), self.scenario.clone()));
-        for _ in 0..MAX_STACKED_REMEDIES_PER_FIX {
+        for _ in 0..MAX_REMEDIES_COMBINED_IN_ONE_FIX {
             let remedy = ScenarioIndex::new(&changed).remedy_for_causes(problem.subject.workload(), &problem.causes);
             let mut candidates = std::iter::once(remedy.best_practices).chain(remedy.alternatives);
             let Some(step) = candidates.find(|changes| !changes.is_empty()) else { break };
             changes.retain(|old| step.iter().all(|new| new.path() != old.path()));
             changes.extend(step);
-            let set = changes.iter().map(SettingChange::set_argument).collect_vec();
+            let set = changes.iter().map(SettingChange::to_cli_override).collect_vec();
             let Ok(scenario) = scenario::parse_with(&self.scenario.name, &document, (&set, None), &self.scenario.own)
             else {
                 break;
             };
             changed = scenario;
-            let key = FixProofCacheKey {
+            let key = FixTestCacheKey {
                 set_arguments: set.clone(),
                 fault_kind: kind.entry.name,
                 needs_sampling: flaw.needs_sampling,
@@ -225,7 +225,7 @@ pub(crate) fn fault_kind_of_worst_run(flaw: &Risk, options: &ProveOptions) -> Op
 
 /// Options for a quick search that injects these fault kinds systematically and samples only a few seeds.
 pub(crate) fn quick_proof_options(kinds: Vec<&'static FaultEntry>) -> ProveOptions {
-    ProveOptions { kinds, seeds: QUICK_PROOF_SEEDS, statics: false, ..ProveOptions::default() }
+    ProveOptions { kinds, seeds: QUICK_SEARCH_SEED_COUNT, statics: false, ..ProveOptions::default() }
 }
 
 /// Whether the search finished its runs with one fault each, rather than stopping before or during them.
@@ -242,7 +242,7 @@ pub(crate) fn search_faults_for_flaws_only(
 ) -> Result<Proof, SearchFailure> {
     let ExecOptions { jobs, stop, over, .. } = *outer;
     let mut exec = ExecOptions { jobs, progress: &|_, _, _| {}, stop, over, journal: &mut NoJournal };
-    search_for_violation(scenario, options, SearchMode::to_depth(FaultAnalysisDepth::ClassifyHarm), &mut exec)
+    search_for_violation(scenario, options, SearchMode::with_depth(FaultAnalysisDepth::ClassifyHarm), &mut exec)
 }
 
 /// Replays the runs in which a fault did avoidable harm, and returns the problem that was diagnosed for each harm.
@@ -253,6 +253,6 @@ pub(crate) fn diagnose_fault_harms(
     stop: &AtomicBool,
 ) -> Result<Vec<Problem>, SearchFailure> {
     let all =
-        catch_enumerated_run_failure(|| diagnose_each_fault_harm(scenario, options, &proof.risks.flaws, Some(stop)))?;
+        catch_fixed_seed_run_failure(|| diagnose_each_fault_harm(scenario, options, &proof.risks.flaws, Some(stop)))?;
     Ok(all.into_iter().flatten().collect_vec())
 }

@@ -13,7 +13,7 @@ use crate::prove::options::SearchOptions;
 use crate::prove::proof::flaws;
 use crate::prove::report::Proof;
 use crate::prove::review::{AssumptionReview, ProgressAndCancellation};
-use crate::prove::runs::batch::{ExecOptions, SearchFailure, catch_enumerated_run_failure};
+use crate::prove::runs::batch::{ExecOptions, SearchFailure, catch_fixed_seed_run_failure};
 use crate::scenario::Scenario;
 use crate::sim::outcome::Verdict;
 use crate::sim::{self, RunError, RunOptions};
@@ -83,7 +83,7 @@ pub(crate) fn prove_without_counterexample(
     options: &ProveOptions,
     exec: &mut ExecOptions<'_>,
 ) -> Result<Proof, SearchFailure> {
-    prove_in_mode(scenario, options, SearchMode::to_depth(FaultAnalysisDepth::ClassifyHarm), exec)
+    prove_in_mode(scenario, options, SearchMode::with_depth(FaultAnalysisDepth::ClassifyHarm), exec)
 }
 
 /// Searches seeds and faults like [`prove`]. `mode` selects which faults are tried and how far failures are analyzed.
@@ -145,8 +145,8 @@ fn run_to_completion_even_if_out_of_time<T>(
     is_out_of_time: &dyn Fn() -> bool,
     run: impl Fn(Option<&AtomicBool>) -> Result<T, RunError>,
 ) -> Result<T, SearchFailure> {
-    match catch_enumerated_run_failure(|| run(Some(stop))) {
-        Err(SearchFailure::Stopped) if is_out_of_time() => catch_enumerated_run_failure(|| run(None)),
+    match catch_fixed_seed_run_failure(|| run(Some(stop))) {
+        Err(SearchFailure::Stopped) if is_out_of_time() => catch_fixed_seed_run_failure(|| run(None)),
         result => result,
     }
 }

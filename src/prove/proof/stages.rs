@@ -13,7 +13,7 @@ use crate::prove::assess::risk::{FailureRate, RiskPlotData, Risks, VulnerableWin
 use crate::prove::assess::violations::Violations;
 use crate::prove::assess::weighing::{self, FailureProbability};
 use crate::prove::checks::{self, StaticFinding};
-use crate::prove::explore::forks::{FaultEnumeration, SingleFaultContext};
+use crate::prove::explore::forks::{FaultSearchInputs, SingleFaultContext};
 use crate::prove::explore::sampled::{FaultedRunSimulator, SamplingOptions, SeedSampler};
 use crate::prove::explore::screening::{self, FAULT_SAMPLE_BATCH_PREFIX, SampleFaultsBeforeFullSearch};
 use crate::prove::explore::shortcuts::{
@@ -24,7 +24,7 @@ use crate::prove::minimize::counterexample::{self, Counterexample};
 use crate::prove::options::SearchOptions;
 use crate::prove::placement::TargetedFault;
 use crate::prove::report::{
-    ControlRunComparison, PassCriteria, Proof, ProofStage, Scope, format_count_with_noun, sampler_fingerprint,
+    NoUpgradeComparison, PassCriteria, Proof, ProofStage, Scope, format_count_with_noun, rng_output_fingerprint,
 };
 use crate::prove::runs::batch::{BatchRunner, ExecOptions, SearchFailure, none_if_timed_out};
 use crate::scenario::Scenario;
@@ -64,7 +64,7 @@ pub(in crate::prove) struct SearchMode {
 
 impl SearchMode {
     /// A full search with default options, which analyzes the failures that it finds as far as `depth`.
-    pub(in crate::prove) fn to_depth(depth: FaultAnalysisDepth) -> SearchMode {
+    pub(in crate::prove) fn with_depth(depth: FaultAnalysisDepth) -> SearchMode {
         SearchMode { options: SearchOptions::default(), screening: SampleFaultsBeforeFullSearch::Disabled, depth }
     }
 }
@@ -161,8 +161,7 @@ impl<'a> ProofSearch<'a, '_> {
         {
             self.sample_seeds(&mut fault_free, 0, INITIAL_FAULT_FREE_SEEDS)?;
             let is_open = !fault_free.has_failing_seed() && !self.runner.has_timed_out();
-            if self.options.faults > 0 && is_open && screening::has_enough_events_to_sample_faults(fault_free.totals())
-            {
+            if self.options.faults > 0 && is_open && screening::would_full_fault_search_be_slow(fault_free.totals()) {
                 self.try_sample_of_single_faults()?;
             }
         }
@@ -202,17 +201,17 @@ impl<'a> ProofSearch<'a, '_> {
         self.setups.get(fault_count.checked_sub(1)? as usize)
     }
 
-    fn enumeration_inputs<'f>(&self, fault_count: usize, targeted_faults: &'f [TargetedFault]) -> FaultEnumeration<'f>
+    fn fault_search_inputs<'f>(&self, fault_count: usize, targeted_faults: &'f [TargetedFault]) -> FaultSearchInputs<'f>
     where
         'a: 'f,
     {
         let (FaultCountSetup { scenario, classifier }, stop) = (&self.setups[fault_count - 1], self.runner.stop_flag());
-        FaultEnumeration { scenario, classifier, targeted_faults, coverage: self.mode.options.reach, stop }
+        FaultSearchInputs { scenario, classifier, targeted_faults, coverage: self.mode.options.reach, stop }
     }
 
     /// Runs the fault-free upgrade to find when to inject single faults. `None` if the time budget ran out.
     fn find_injection_points(&mut self) -> Result<Option<SingleFaultContext<'a>>, SearchFailure> {
-        let context = SingleFaultContext::from_fault_free_run(self.enumeration_inputs(1, self.targeted_faults));
+        let context = SingleFaultContext::from_fault_free_run(self.fault_search_inputs(1, self.targeted_faults));
         none_if_timed_out(self.runner.fail_if_cancelled(context))
     }
 
@@ -234,7 +233,7 @@ impl<'a> ProofSearch<'a, '_> {
         let Some(context) = self.find_injection_points()? else { return Ok(()) };
         self.upgrade_period = Some(context.injection_points.during);
         self.notable_periods = context.notable_periods.clone();
-        let found = singles::enumerate_single_faults(&context, self.mode.options.fail_fast, &mut self.runner)?;
+        let found = singles::search_single_faults(&context, self.mode.options.fail_fast, &mut self.runner)?;
         if found.complete && found.tally.runs == 0 {
             self.no_injection_reason = Some(match self.targeted_faults.is_empty() {
                 true => "none of the requested fault kinds has a target in this cluster",
@@ -252,7 +251,7 @@ impl<'a> ProofSearch<'a, '_> {
     fn inject_fault_pairs(&mut self) -> Result<(), SearchFailure> {
         let core_faults = self.targeted_faults.iter().filter(|it| it.kind.set == FaultSet::Core).copied().collect_vec();
         if !core_faults.is_empty() {
-            let results = pairs::enumerate_fault_pairs(self.enumeration_inputs(2, &core_faults), &mut self.runner)?;
+            let results = pairs::search_fault_pairs(self.fault_search_inputs(2, &core_faults), &mut self.runner)?;
             self.stages.push(ProofStage::pairs(results));
         }
         Ok(())
@@ -419,14 +418,14 @@ impl<'a> ProofSearch<'a, '_> {
             schema: 1,
             scenario: ScenarioId { name: scenario.name.clone(), hash: scenario.hash.clone() },
             model_version: MODEL_VERSION.to_owned(),
-            samplers: sampler_fingerprint(),
+            samplers: rng_output_fingerprint(),
             strategy: scenario.strategy.name().to_owned(),
             verdict,
             finding: summary_sentence(verdict, scenario, options, &self.stages, counterexample.as_ref(), &risks),
             levels: Vec::new(),
             findings: Vec::new(),
             risks,
-            quiet_day: ControlRunComparison::from_stages(&self.stages),
+            quiet_day: NoUpgradeComparison::from_stages(&self.stages),
             next: Vec::new(),
             undecided: if verdict == Verdict::Undecided { undecided } else { Vec::new() },
             caveats: Caveats::default(),
@@ -442,7 +441,7 @@ impl<'a> ProofSearch<'a, '_> {
             counterexample,
             weighed,
             digest: digest.finalize().to_hex()[..32].to_owned(),
-            over_after: self.runner.deadline_poll_count_at_timeout(),
+            over_after: self.runner.time_checks_before_timeout(),
             violations: violations.filter(|(_, found)| !found.groups.is_empty()).collect_map(),
             batches: self.runner.batches.into_iter().map(|(name, batch)| (name, batch.tally)).collect_vec(),
         }

@@ -29,7 +29,7 @@ impl SettingChange {
         format!("{}.{}", self.table, self.setting.key)
     }
 
-    pub(crate) fn set_argument(&self) -> String {
+    pub(crate) fn to_cli_override(&self) -> String {
         format!("{}={}", self.path(), self.value)
     }
 
@@ -221,7 +221,7 @@ pub(crate) const API_HEALTH_CHECK_SETTING: TunableSetting = TunableSetting {
     cost: "the load balancer must be able to make HTTPS health checks",
     manifest_field: "",
 };
-pub(crate) const API_LB_UNHEALTHY_SERVER_ACTION_SETTING: TunableSetting = TunableSetting {
+pub(crate) const API_LB_SERVER_DOWN_ACTION_SETTING: TunableSetting = TunableSetting {
     key: "control_plane.load_balancer.on_down",
     effect: "makes the clients of an unhealthy API server reconnect to another one",
     cost: "a health check that fails by mistake also interrupts their watches",

@@ -70,7 +70,7 @@ const SUGGESTED_STRATEGY_SETTINGS: [(StrategyGoal, &str, SuggestedValue); 22] = 
 ];
 
 impl StrategyGoal {
-    fn describe_setting(self, key: &'static str) -> TunableSetting {
+    fn to_tunable_setting(self, key: &'static str) -> TunableSetting {
         let slower = "the upgrade takes longer";
         let (effect, cost) = match self {
             StrategyGoal::OneWorkerAtATime => ("upgrades one node at a time", slower),
@@ -135,20 +135,20 @@ impl ScenarioIndex<'_> {
     /// settings that the tool lacks or that already have a suitable value.
     pub(super) fn strategy_changes_toward(&self, purpose: StrategyGoal) -> Vec<SettingChange> {
         let change = |(_, key, target): &(StrategyGoal, &'static str, SuggestedValue)| {
-            let value = self.new_strategy_value_toml(key, *target)?;
+            let value = self.suggested_strategy_value_toml(key, *target)?;
             let summary = format!("strategy.{key} = {value}");
-            Some(purpose.describe_setting(key).change_to("strategy", value, summary))
+            Some(purpose.to_tunable_setting(key).change_to("strategy", value, summary))
         };
         SUGGESTED_STRATEGY_SETTINGS.iter().filter(|(of, ..)| *of == purpose).filter_map(change).collect_vec()
     }
 
     /// Whether the upgrade strategy has a setting `key`, such as `max_surge`, whose value is more than one node.
     pub(super) fn strategy_setting_exceeds_one_node(&self, key: &str) -> bool {
-        self.new_strategy_value_toml(key, SuggestedValue::LowerToOne).is_some()
+        self.suggested_strategy_value_toml(key, SuggestedValue::LowerToOne).is_some()
     }
 
     /// The value to suggest for the strategy setting `key`, as TOML. `None` if it is absent or needs no change.
-    fn new_strategy_value_toml(&self, key: &str, suggestion: SuggestedValue) -> Option<String> {
+    fn suggested_strategy_value_toml(&self, key: &str, suggestion: SuggestedValue) -> Option<String> {
         let values = &self.scenario.strategy.values;
         let kind = values.entry().settings.iter().find(|setting| setting.key == key)?.kind;
         let count = || match kind {

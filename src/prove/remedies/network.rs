@@ -12,13 +12,13 @@ use crate::world::spec::{ExternalPolicy, L2Announcement};
 
 /// The shortest lameduck period to suggest, in seconds. Source: kubernetes
 /// `cmd/kubeadm/app/phases/addons/dns/manifests.go`.
-const LAMEDUCK_MIN_S: u64 = 5;
+const MIN_DNS_LAMEDUCK_S: u64 = 5;
 /// The readiness probe period to suggest for a DNS server such as CoreDNS. With a failure threshold of 1, a terminating
 /// pod then becomes unready at least 3 s before its 5 s shutdown delay (`lameduck`) ends. An estimate.
-const DNS_PROBE_PERIOD: Span = Span::secs(2);
+const DNS_READINESS_PERIOD: Span = Span::secs(2);
 /// If clients cache pod IPs from DNS for at most this long, the suggested fix is a preStop sleep longer than the cache
 /// time. For longer cache times, no such sleep is suggested. An estimate.
-const MAX_ADDRESS_CACHE_TTL_FOR_PRE_STOP: Span = Span::mins(2);
+const MAX_DNS_CACHE_TTL_FOR_PRE_STOP_FIX: Span = Span::mins(2);
 
 impl ScenarioIndex<'_> {
     pub(crate) fn is_cluster_dns(&self, app: AppId) -> bool {
@@ -39,7 +39,7 @@ impl ScenarioIndex<'_> {
     }
 
     /// Whether a node without a pod of the workload can announce its virtual IP, and then drops all of its traffic.
-    pub(crate) fn can_podless_node_announce_vip(&self, app: AppId) -> bool {
+    pub(crate) fn can_node_without_pod_announce_vip(&self, app: AppId) -> bool {
         let ignores_endpoints =
             self.vip_announcement(app).is_some_and(|announcement| !announcement.requires_local_endpoint);
         ignores_endpoints && self.has_local_traffic_policy(app) && !self.app(app).is_daemon()
@@ -62,7 +62,7 @@ impl ScenarioIndex<'_> {
             self.vip_announcement(app)?.requires_local_endpoint && self.has_local_traffic_policy(app);
         let fails_at_node = symptom == RequestFailureSymptom::NodeOrLoadBalancer;
         [
-            (fails_at_node && self.can_podless_node_announce_vip(app), Cause::L2AnnouncedWithoutPod),
+            (fails_at_node && self.can_node_without_pod_announce_vip(app), Cause::L2AnnouncedWithoutPod),
             (fails_at_node, Cause::L2Failover),
             (symptom == RequestFailureSymptom::NoHealthyTargets, Cause::L2EarlyFailback),
             (is_early_exit && follows_endpoints && !spec.is_daemon(), Cause::L2MovesAfterPodExit),
@@ -74,12 +74,12 @@ impl ScenarioIndex<'_> {
     /// Returns the changes that set CoreDNS's shutdown delay (`lameduck`) to at least `seconds`, and raise the
     /// termination grace period to fit it. Empty if the delay is already that long.
     pub(super) fn lameduck_changes(&self, app: AppId, seconds: u64) -> Vec<SettingChange> {
-        let seconds = seconds.max(LAMEDUCK_MIN_S);
+        let seconds = seconds.max(MIN_DNS_LAMEDUCK_S);
         if self.scenario.layout.network.lameduck_duration(app) >= Span::secs(seconds) {
             return Vec::new();
         }
 
-        let grace = seconds_rounded_up(self.app(app).pre_stop) + seconds + LAMEDUCK_MIN_S;
+        let grace = seconds_rounded_up(self.app(app).pre_stop) + seconds + MIN_DNS_LAMEDUCK_S;
         let mut changes = vec![self.duration_change(app, change::COREDNS_LAMEDUCK_SETTING, seconds, "lameduck period")];
         if self.app(app).grace < Span::secs(grace) {
             changes.push(self.duration_change(app, change::GRACE_PERIOD_SETTING, grace, "grace period"));
@@ -92,7 +92,7 @@ impl ScenarioIndex<'_> {
         let doubled = seconds_rounded_up(self.scenario.layout.network.lameduck_duration(app)) * 2;
         Remedy::with_only_manual_steps("keep terminating DNS pods answering until kube-proxy stops routing to them")
             .with_best_practice_changes(self.missing_safeguard_changes(app))
-            .with_best_practice_changes(self.lameduck_changes(app, LAMEDUCK_MIN_S))
+            .with_best_practice_changes(self.lameduck_changes(app, MIN_DNS_LAMEDUCK_S))
             .with_alternative(self.lameduck_changes(app, doubled))
     }
 
@@ -105,23 +105,23 @@ impl ScenarioIndex<'_> {
         let network = &self.scenario.layout.network;
         let can_fail = network.is_unready_in_lameduck(app) || network.lameduck_duration(app).is_zero();
         let Some(probe) = self.app(app).readiness.filter(|_| can_fail) else { return remedy };
-        let seconds = seconds_rounded_up(DNS_PROBE_PERIOD);
+        let seconds = seconds_rounded_up(DNS_READINESS_PERIOD);
         let summary = format!("periodSeconds: {seconds} in the readiness probe");
         let period =
             self.workload_setting_change(app, change::READINESS_PERIOD_SETTING, format!("\"{seconds}s\""), summary);
         let summary = "failureThreshold: 1 in the readiness probe";
         let threshold = self.workload_setting_change(app, change::READINESS_FAILURE_THRESHOLD_SETTING, 1, summary);
         remedy
-            .with_best_practice_changes((probe.period > DNS_PROBE_PERIOD).then_some(period))
+            .with_best_practice_changes((probe.period > DNS_READINESS_PERIOD).then_some(period))
             .with_best_practice_changes((probe.failures > 1).then_some(threshold))
-            .with_best_practice_changes(self.lameduck_changes(app, LAMEDUCK_MIN_S))
+            .with_best_practice_changes(self.lameduck_changes(app, MIN_DNS_LAMEDUCK_S))
     }
 
     /// The fix for clients that cache pod IPs from DNS and keep using them after all those pods have stopped. It adds a
     /// preStop sleep, so that a pod keeps serving until every cached copy of its IP has expired.
-    pub(super) fn cached_addresses_remedy(&self, app: AppId) -> Remedy {
+    pub(super) fn stale_pod_ip_cache_remedy(&self, app: AppId) -> Remedy {
         let interval =
-            self.client_dns_cache_interval(app).filter(|interval| *interval <= MAX_ADDRESS_CACHE_TTL_FOR_PRE_STOP);
+            self.client_dns_cache_interval(app).filter(|interval| *interval <= MAX_DNS_CACHE_TTL_FOR_PRE_STOP_FIX);
         let sleep =
             interval.map(|interval| (seconds_rounded_up(interval) + PRE_STOP_SLEEP_MARGIN_S).next_multiple_of(5));
         Remedy::with_only_manual_steps(
@@ -140,7 +140,7 @@ impl ScenarioIndex<'_> {
     }
 
     /// The remedy for a Service's virtual IP that returns to a restarted node before that node has a pod network.
-    pub(super) fn early_vip_return_remedy(&self, app: AppId) -> Remedy {
+    pub(super) fn vip_before_pod_network_remedy(&self, app: AppId) -> Remedy {
         let summary = "a speaker that waits for the pod network (MetalLB 0.13.10 or later)";
         let is_early = self.vip_announcement(app).is_some_and(|announcement| !announcement.waits_for_network);
         let waiting_speaker = self.workload_setting_change(app, change::VIP_AWAITS_NODE_NETWORK_SETTING, true, summary);

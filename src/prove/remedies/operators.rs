@@ -43,7 +43,7 @@ impl<'p> ScenarioIndex<'p> {
 
     /// Whether scaling up the workload adds a failover candidate: it is a replicated application with a leader, and an
     /// operator manages its replicas.
-    pub(super) fn operator_adds_members(&self, app: AppId) -> bool {
+    pub(super) fn operator_can_add_standby(&self, app: AppId) -> bool {
         let is_managed = self
             .managing_custom_resource(app)
             .map_or(self.has_operator_pdb(app), |it| it.fields.contains_key("replicas"));

@@ -80,7 +80,7 @@ impl<'p> ScenarioIndex<'p> {
         };
         let shares_a_volume = spec.volume.is_some() && !spec.is_stateful();
         let is_addable =
-            is_interchangeable && self.replicated_application(app).is_none() || self.operator_adds_members(app);
+            is_interchangeable && self.replicated_application(app).is_none() || self.operator_can_add_standby(app);
         is_addable && spec.keeper == PodController::Controller && !spec.is_daemon() && !shares_a_volume
     }
 

@@ -69,7 +69,7 @@ impl ScenarioIndex<'_> {
         let summary = "/readyz as the API load balancer's health check";
         let check = change::API_HEALTH_CHECK_SETTING.change_to("cluster", "\"readyz\"", summary);
         let summary = "closing connections to unhealthy API servers";
-        let cut = change::API_LB_UNHEALTHY_SERVER_ACTION_SETTING.change_to("cluster", "\"cut\"", summary);
+        let cut = change::API_LB_SERVER_DOWN_ACTION_SETTING.change_to("cluster", "\"cut\"", summary);
         Remedy::with_only_manual_steps(
             "make the API load balancer check /readyz often, and close connections to unhealthy API servers",
         )

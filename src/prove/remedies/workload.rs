@@ -252,7 +252,7 @@ impl ScenarioIndex<'_> {
         if new > old && !spec.sidecar_goes_first {
             changes.push(self.duration_change(app, change::PRE_STOP_SETTING, new, "preStop sleep"));
         }
-        if self.has_regular_sidecar(app) && (new > old || spec.sidecar_goes_first) {
+        if self.has_non_native_sidecar(app) && (new > old || spec.sidecar_goes_first) {
             changes.push(match self.scenario.spec.control_plane.from.at_least(1, 29) {
                 // Native sidecar containers are enabled by default from Kubernetes 1.29. Source: KEP-753.
                 true => self.workload_setting_change(app, change::NATIVE_SIDECAR_SETTING, true, "a native sidecar"),
@@ -267,7 +267,7 @@ impl ScenarioIndex<'_> {
         changes
     }
 
-    fn has_regular_sidecar(&self, app: AppId) -> bool {
+    fn has_non_native_sidecar(&self, app: AppId) -> bool {
         let mut path = ["app", &self.app(app).name, "sidecar"].into_iter();
         let sidecar = path.try_fold(&self.scenario.table, |table, key| match &table.get(key)?.kind {
             ValueKind::Table(within) => Some(within),

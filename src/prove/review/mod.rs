@@ -27,7 +27,7 @@ use crate::world::messages::fact::Fact;
 
 /// The infrastructure settings that are guessed when imported manifests do not give them. If the upgrade fails, it is
 /// simulated again with more node capacity or connection draining, to see whether the guess is to blame.
-const INFRASTRUCTURE_ASSUMPTION_TOPICS: [AssumedValueKind; 3] =
+const ASSUMED_INFRASTRUCTURE_KINDS: [AssumedValueKind; 3] =
     [AssumedValueKind::LoadBalancer, AssumedValueKind::NodeSize, AssumedValueKind::NodeCount];
 /// A failure is blamed on the node capacity or load balancer that was guessed at import only if this many seeds pass
 /// with more capacity or connection draining. A single pass could be due to different timing.
@@ -141,11 +141,10 @@ impl AssumptionReview {
     /// Checks on one seed whether the upgrade fails only because of the node count, node size or load balancer that was
     /// guessed at import. Simulates nothing if none of these was guessed.
     pub(super) fn new(scenario: &Scenario, seed: u64, stop: Option<&AtomicBool>) -> Result<AssumptionReview, RunError> {
-        let first =
-            match scenario.assumed.iter().any(|assumed| INFRASTRUCTURE_ASSUMPTION_TOPICS.contains(&assumed.topic)) {
-                true => run_if_simulable(scenario, seed, RunOptions { stop, ..RunOptions::default() })?,
-                false => None,
-            };
+        let first = match scenario.assumed.iter().any(|assumed| ASSUMED_INFRASTRUCTURE_KINDS.contains(&assumed.topic)) {
+            true => run_if_simulable(scenario, seed, RunOptions { stop, ..RunOptions::default() })?,
+            false => None,
+        };
         first.map_or(Ok(AssumptionReview::keeping_assumed_values(seed)), |first| {
             AssumptionReview::from_run(scenario, &first, ProgressAndCancellation::new(stop, &|_, _, _| {}))
         })
@@ -349,7 +348,7 @@ fn assumptions_suspected_in_failure(
     run: &FinishedRun,
     stop: Option<&AtomicBool>,
 ) -> Result<Vec<AssumedValueKind>, RunError> {
-    let mut suspects = INFRASTRUCTURE_ASSUMPTION_TOPICS.to_vec();
+    let mut suspects = ASSUMED_INFRASTRUCTURE_KINDS.to_vec();
     suspects.retain(|topic| scenario.assumed.iter().any(|assumed| assumed.topic == *topic));
     if suspects.iter().any(|topic| *topic != AssumedValueKind::LoadBalancer) {
         let lacked_nodes = match &run.trace {

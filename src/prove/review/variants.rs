@@ -21,7 +21,7 @@ const WORST_CASE_REQUEST_RATE_FACTOR: i64 = 10;
 const WORST_CASE_REPLICATION_TIME_FACTOR: u64 = 10;
 /// The minimum duration of a replica's catch-up or a leader change, when a replicated application such as a database is
 /// tested with pessimistic timings. An estimate.
-const MIN_SLOW_REPLICATION_TIME: Span = Span::secs(30);
+const MIN_SLOW_CATCH_UP_OR_FAILOVER: Span = Span::secs(30);
 /// The factor by which a guessed node count or node size is multiplied, to test whether the upgrade fails only for lack
 /// of capacity. An estimate of how much larger the real cluster may be.
 const BEST_CASE_NODE_CAPACITY_FACTOR: i64 = 2;
@@ -114,7 +114,7 @@ fn worsen_replication_setting(
     application: &ReplicatedApp,
 ) -> bool {
     let slower =
-        |time: &Dist| (worst_case_time(time) * WORST_CASE_REPLICATION_TIME_FACTOR).max(MIN_SLOW_REPLICATION_TIME);
+        |time: &Dist| (worst_case_time(time) * WORST_CASE_REPLICATION_TIME_FACTOR).max(MIN_SLOW_CATCH_UP_OR_FAILOVER);
     let time = match (topic, &application.leader) {
         (AssumedReplicationValueKind::DataCopies, _) => {
             return map_assumed_integer_values(table, AssumedValueKind::Replication(topic), |copies| {

@@ -142,7 +142,7 @@ struct ProgressState {
 impl ProgressState {
     /// Counts one more finished parallel task and reports it. A batch of runs can take minutes, so it reports as it
     /// goes.
-    fn report_item_done(state: &Mutex<ProgressState>, progress: &(dyn Fn(&str, u64, u64) + Sync)) {
+    fn increment_and_report(state: &Mutex<ProgressState>, progress: &(dyn Fn(&str, u64, u64) + Sync)) {
         let mut state = state.lock().unwrap_or_else(PoisonError::into_inner);
         if state.done < state.total {
             state.done += 1;
@@ -185,7 +185,7 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
 
     /// If the time budget has run out, how often it had been checked before that. The sequence of checks is
     /// deterministic, so a verifier that stops at the same check gets the same result.
-    pub(in crate::prove) const fn deadline_poll_count_at_timeout(&self) -> Option<u64> {
+    pub(in crate::prove) const fn time_checks_before_timeout(&self) -> Option<u64> {
         self.timed_out_at_check
     }
 
@@ -225,7 +225,7 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         let (reported, progress) = (&self.last_progress, self.exec.progress);
         let counted = |piece: &P| {
             let result = map_item(piece);
-            ProgressState::report_item_done(reported, progress);
+            ProgressState::increment_and_report(reported, progress);
             result
         };
         // One simulation can take a hundred times as long as another, so hand them to the threads one at a time.
@@ -353,7 +353,7 @@ pub(crate) fn catch_run_failure<R>(
 }
 
 /// Calls `run` like [`catch_run_failure`]. A failure is reported with the fixed seed [`ENUMERATED_SEED`] and no faults.
-pub(in crate::prove) fn catch_enumerated_run_failure<R>(
+pub(in crate::prove) fn catch_fixed_seed_run_failure<R>(
     run: impl FnOnce() -> Result<R, RunError>,
 ) -> Result<R, SearchFailure> {
     catch_run_failure(ENUMERATED_SEED, Vec::new, run)

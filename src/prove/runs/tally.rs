@@ -9,7 +9,7 @@ use crate::base::{Collect, Time};
 use crate::fault::FaultSpec;
 use crate::observe::laws;
 use crate::prove::assess::classify::{HarmClassification, HarmClassifier};
-use crate::prove::assess::cost::{ControlRunHarm, FaultTimeAtRisk, to_nanos};
+use crate::prove::assess::cost::{FaultTimeAtRisk, NoUpgradeHarm, to_nanos};
 use crate::prove::assess::violations::{Violation, ViolationKey, Violations};
 use crate::prove::runs::sweep::{HistogramSample, SeedHistograms};
 use crate::sim::outcome::Verdict;
@@ -88,7 +88,7 @@ pub struct RefutingRun {
     pub exposed_ns: u64,
     /// The harm that the same faults do without an upgrade, if it was measured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub ordinary: Option<ControlRunHarm>,
+    pub ordinary: Option<NoUpgradeHarm>,
 }
 
 impl RefutingRun {

@@ -15,7 +15,7 @@ use crate::prove::explore::screening::{SEARCH_VERSION_WITH_FAULT_SAMPLE, SampleF
 use crate::prove::options::{InjectionCoverage, SearchOptions};
 use crate::prove::proof::search::{self, SearchVersion};
 use crate::prove::proof::stages::{FaultAnalysisDepth, SearchMode};
-use crate::prove::report::{Proof, sampler_fingerprint};
+use crate::prove::report::{Proof, rng_output_fingerprint};
 use crate::prove::runs::batch::{ExecOptions, Journal, SearchFailure};
 use crate::prove::runs::tally::RunTotals;
 use crate::scenario::{self, Extensions, Scenario};
@@ -246,7 +246,7 @@ impl Certificate {
     /// # Errors
     /// If the certificate is invalid or incompatible with this build.
     pub fn question_anew(&self, own: &Extensions) -> Result<(Scenario, ProveOptions), UnusableCertificate> {
-        let samplers = sampler_fingerprint();
+        let samplers = rng_output_fingerprint();
         if self.schema != SCHEMA {
             return Err(version_mismatch("schema version", &SCHEMA.to_string(), &self.schema.to_string()));
         }

@@ -126,7 +126,7 @@ struct HeatMapCellArea {
 fn draw_heat_map_cell(canvas: &mut Canvas, comparison: &Comparison, index: usize, area: HeatMapCellArea) {
     let HeatMapCellArea { x, y, width, height } = area;
     let (row, status) = (&comparison.rows[index], VariantStatus::for_ranked_variant(comparison, index));
-    let mut note = format!("{} node-hours", content::format_total_with_plus_if_unfinished(row, row.extra_node_hours));
+    let mut note = format!("{} node-hours", content::format_total_or_lower_bound(row, row.extra_node_hours));
     match status {
         VariantStatus::Winner | VariantStatus::Safe => {
             canvas.fill(x, y, width, height, BLUE.with_opacity(heat_map_cell_opacity(comparison, row.seconds.median)))

@@ -5,7 +5,7 @@ use super::canvas::{Align, CHART_WIDTH_PX, CONTENT_LEFT_PX, Canvas, LABEL_FONT_P
 use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{BLUE, PANEL_COLOR, TEXT_COLOR, VERMILLION};
 use crate::prove::Proof;
-use crate::prove::report::ControlRunComparison;
+use crate::prove::report::NoUpgradeComparison;
 use crate::report::figures::format_duration;
 
 const PLOT_LEFT_PX: i32 = 330;
@@ -43,12 +43,17 @@ fn draw_time_at_risk_by_fault_chart(proof: &Proof) -> Canvas {
     let most = rows.iter().map(|comparison| comparison.exposed_s.max(comparison.in_upgrade_s)).fold(1.0, f64::max);
     canvas.fill(PLOT_LEFT_PX, PLOT_TOP_PX, PLOT_RIGHT_PX - PLOT_LEFT_PX, plot_height, PANEL_COLOR);
     for (place, comparison) in rows.iter().enumerate() {
-        draw_fault_time_at_risk_bars(&mut canvas, PLOT_TOP_PX + FAULT_ROW_HEIGHT_PX * place as i32, comparison, most);
+        draw_request_risk_bars_for_fault(
+            &mut canvas,
+            PLOT_TOP_PX + FAULT_ROW_HEIGHT_PX * place as i32,
+            comparison,
+            most,
+        );
     }
     canvas
 }
 
-fn draw_fault_time_at_risk_bars(canvas: &mut Canvas, top: i32, comparison: &ControlRunComparison, axis_max: f64) {
+fn draw_request_risk_bars_for_fault(canvas: &mut Canvas, top: i32, comparison: &NoUpgradeComparison, axis_max: f64) {
     let name = truncate_to(&comparison.faults, PLOT_LEFT_PX - 50, LABEL_FONT_PX, false);
     canvas.text((PLOT_LEFT_PX - 14, top + FAULT_ROW_HEIGHT_PX / 2), &name, LABEL_FONT_PX, TEXT_COLOR, Align::End);
     let at_rest = if comparison.lasts {

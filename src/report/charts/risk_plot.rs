@@ -12,22 +12,22 @@ const PLOT_LEFT_PX: i32 = 250;
 const PLOT_RIGHT_PX: i32 = 1160;
 const PLOT_TOP_PX: i32 = 116;
 const PLOT_ROW_HEIGHT_PX: i32 = 22;
-const INJECTION_MARK_WIDTH_PX: i32 = 4;
+const FAULT_MARK_WIDTH_PX: i32 = 4;
 /// The space between the rows of upgrade activities and the rows of fault kinds, and below the plot, in pixels.
 const PLOT_ROW_GROUP_GAP_PX: i32 = 12;
 const PLOT_BOTTOM_MARGIN_PX: i32 = 64;
 /// The opacity of a fault's mark in the plot, for faults whose harm lasts at least `min_extra_ms` longer during the
 /// upgrade than without one.
-struct HarmShade {
+struct FaultMarkShade {
     min_extra_ms: u64,
     opacity_percent: u8,
     label: &'static str,
 }
 
-const HARM_SHADES: [HarmShade; 3] = [
-    HarmShade { min_extra_ms: 0, opacity_percent: 35, label: "under 10 s" },
-    HarmShade { min_extra_ms: 10_000, opacity_percent: 65, label: "10 s to 1 min" },
-    HarmShade { min_extra_ms: 60_000, opacity_percent: 100, label: "over 1 min" },
+const FAULT_MARK_SHADES: [FaultMarkShade; 3] = [
+    FaultMarkShade { min_extra_ms: 0, opacity_percent: 35, label: "under 10 s" },
+    FaultMarkShade { min_extra_ms: 10_000, opacity_percent: 65, label: "10 s to 1 min" },
+    FaultMarkShade { min_extra_ms: 60_000, opacity_percent: 100, label: "over 1 min" },
 ];
 /// The candidates for the distance between two ticks of the time axis, in seconds.
 const AXIS_TICK_SECS: [u64; 9] = [10, 30, 60, 300, 600, 1_800, 3_600, 10_800, 43_200];
@@ -61,14 +61,15 @@ fn draw_fault_impact_plot(proof: &Proof) -> Canvas {
     let mut canvas = Canvas::new(CHART_WIDTH_PX, bottom + PLOT_BOTTOM_MARGIN_PX);
     canvas.title(&format!("{}, {}: when one fault does extra harm", proof.scenario.name, proof.strategy));
     let shades = |color: Rgba| {
-        let entry =
-            |shade: HarmShade| LegendEntry::new(Swatch::Solid, color.with_opacity(shade.opacity_percent), shade.label);
-        HARM_SHADES.map(entry).to_vec()
+        let entry = |shade: FaultMarkShade| {
+            LegendEntry::new(Swatch::Solid, color.with_opacity(shade.opacity_percent), shade.label)
+        };
+        FAULT_MARK_SHADES.map(entry).to_vec()
     };
     let rows = [("Flaw, by extra harm", shades(VERMILLION)), ("Residual risk, by extra harm", shades(BLUE))];
     legend::draw_legend(&mut canvas, CONTENT_LEFT_PX, 54, &rows);
     let end = map.points.iter().map(|mark| mark.second as f64).fold(map.end.secs_f64().max(1.0), f64::max);
-    let axis_width = f64::from(PLOT_RIGHT_PX - PLOT_LEFT_PX - INJECTION_MARK_WIDTH_PX);
+    let axis_width = f64::from(PLOT_RIGHT_PX - PLOT_LEFT_PX - FAULT_MARK_WIDTH_PX);
     let x = |seconds: f64| PLOT_LEFT_PX + ((seconds / end).min(1.0) * axis_width).round() as i32;
     let activities = (PLOT_TOP_PX..).step_by(PLOT_ROW_HEIGHT_PX as usize).zip(&map.notable_periods);
     let kinds = (kinds_top..).step_by(PLOT_ROW_HEIGHT_PX as usize).zip(&map.target_counts_by_kind);
@@ -90,17 +91,17 @@ fn draw_fault_impact_plot(proof: &Proof) -> Canvas {
         let mut worst_by_column = std::collections::BTreeMap::new();
         for mark in map.points.iter().filter(|mark| mark.kind == *kind) {
             let worst: &mut (bool, u64) =
-                worst_by_column.entry((x(mark.second as f64) - PLOT_LEFT_PX) / INJECTION_MARK_WIDTH_PX).or_default();
+                worst_by_column.entry((x(mark.second as f64) - PLOT_LEFT_PX) / FAULT_MARK_WIDTH_PX).or_default();
             // `extra_ms` is how much longer the fault's harm lasts because of the upgrade. It is 0 for an invariant
             // violation, which has no duration, so rank that as the worst.
             *worst = (*worst).max((mark.is_flaw, if mark.extra_ms == 0 { u64::MAX } else { mark.extra_ms }));
         }
         for (column, (is_flaw, extra_ms)) in worst_by_column {
-            let shade = HARM_SHADES.iter().rfind(|shade| extra_ms >= shade.min_extra_ms);
+            let shade = FAULT_MARK_SHADES.iter().rfind(|shade| extra_ms >= shade.min_extra_ms);
             let color = if is_flaw { VERMILLION } else { BLUE };
             let color = color.with_opacity(shade.map_or(100, |shade| shade.opacity_percent));
-            let left = PLOT_LEFT_PX + column * INJECTION_MARK_WIDTH_PX;
-            canvas.fill(left, top + 2, INJECTION_MARK_WIDTH_PX, PLOT_ROW_HEIGHT_PX - 4, color);
+            let left = PLOT_LEFT_PX + column * FAULT_MARK_WIDTH_PX;
+            canvas.fill(left, top + 2, FAULT_MARK_WIDTH_PX, PLOT_ROW_HEIGHT_PX - 4, color);
         }
     }
     canvas

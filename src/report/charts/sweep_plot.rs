@@ -48,7 +48,7 @@ impl SweepCharts {
             0 => "no fault".to_owned(),
             faults => format!("{} at random times", counted(u64::from(faults), "fault")),
         };
-        SweepCharts::from_sweeps(&proof.scenario.name, sampled.map(|stage| (name(stage), &stage.tally.sweep)))
+        SweepCharts::from_histograms(&proof.scenario.name, sampled.map(|stage| (name(stage), &stage.tally.sweep)))
     }
     /// Charts the lost requests and upgrade durations of the best-ranked scenarios in a comparison, with one series for
     /// each. The number of available colours limits how many are shown.
@@ -65,9 +65,9 @@ impl SweepCharts {
         // Truncate each legend label to 260 pixels, so that three labels fit in a row.
         let label = |rank: usize, label: &str| truncate_to(&format!("#{rank} {label}"), 260, SMALL_FONT_PX, false);
         let sweeps = comparison.rows.iter().zip(1..).map(|(row, rank)| (label(rank, &row.label), &row.sweep));
-        SweepCharts::from_sweeps(&name, sweeps)
+        SweepCharts::from_histograms(&name, sweeps)
     }
-    fn from_sweeps<'a>(
+    fn from_histograms<'a>(
         scenario: &str,
         sweeps: impl Iterator<Item = (String, &'a SeedHistograms)>,
     ) -> Option<SweepCharts> {

@@ -37,7 +37,7 @@ pub(crate) fn render_comparison_html(comparison: &Comparison) -> Result<String, 
         body.push(section_html("reproduce", "Reproduce", &command));
     }
     body.push(section_html("variants", "Variants in detail", &variant_details_html(comparison)));
-    body.extend(table_section("margins", content::outage_margin_comparison_table(comparison)));
+    body.extend(table_section("margins", content::safety_margins_table(comparison)));
     body.extend(table_section("paired", content::same_seed_comparison_table(comparison)));
     Ok(format!(
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n<meta name=\"viewport\" \

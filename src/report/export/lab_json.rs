@@ -80,7 +80,7 @@ pub fn hint((number, all): (usize, usize), text: &str) -> Json {
 
 /// Returns the reference solutions of labs as JSON. Each input is `((lab number, lab), whether its solution passed)`.
 pub fn answers(tried: &[((usize, &Lab), bool)]) -> Json {
-    lab_solutions_json(&LabWithDefects::from_labs_and_solution_results(tried))
+    lab_solutions_json(&LabWithDefects::from_legacy_labs_and_results(tried))
 }
 
 /// The solutions of these training labs as JSON, each with its defects.

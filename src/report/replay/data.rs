@@ -163,7 +163,7 @@ pub(super) fn replay_data(outcome: &Outcome, trace: &Trace, command: &str) -> Re
         apps: workloads_for_html_replay(trace),
         groups: trace.names.groups.iter().map(|name| escape_control_chars(name)).collect_vec(),
         faults: trace.names.faults.iter().map(|name| escape_control_chars(name)).collect_vec(),
-        lanes: lanes.iter().map(rounded_phases).collect_vec(),
+        lanes: lanes.iter().map(phases_for_replay).collect_vec(),
         exposures: series::request_loss_risk_intervals(trace)
             .into_iter()
             .map(|(a, b)| (round_to_microseconds(a), round_to_microseconds(b)))
@@ -180,7 +180,7 @@ pub(super) fn replay_data(outcome: &Outcome, trace: &Trace, command: &str) -> Re
 }
 
 /// Each upgrade phase of a timeline row, as its start and end in seconds and its index in `StepPhase::ALL`.
-fn rounded_phases(lane: &TimelineLane) -> Vec<(f64, f64, usize)> {
+fn phases_for_replay(lane: &TimelineLane) -> Vec<(f64, f64, usize)> {
     let rounded =
         |&((from, to), phase)| (round_to_microseconds(from), round_to_microseconds(to), upgrade_phase_index(phase));
     lane.phases.iter().map(rounded).collect_vec()

@@ -133,7 +133,7 @@ pub(crate) fn median_duration_text(row: &VariantResult) -> String {
 
 /// Formats a total that accumulates during a run, such as node-hours, with two decimals. Appends `+` (at least) if one
 /// of the runs in `row` stopped before its upgrade ended.
-pub(crate) fn format_total_with_plus_if_unfinished(row: &VariantResult, amount: f64) -> String {
+pub(crate) fn format_total_or_lower_bound(row: &VariantResult, amount: f64) -> String {
     format!("{amount:.2}{}", if row.endings.keys().all(|ending| ending.is_final()) { "" } else { "+" })
 }
 
@@ -201,8 +201,8 @@ pub(crate) fn costs_table(comparison: &Comparison) -> MetricTable {
     let columns = vec![
         windows.column(rows, |row| row.maintenance_windows.map(format_count)),
         peak.column(rows, |row| Some(format_count(row.peak_extra_nodes))),
-        hours.column(rows, |row| Some(format_total_with_plus_if_unfinished(row, row.extra_node_hours))),
-        cost.column(rows, |row| row.extra_cost.map(|cost| format_total_with_plus_if_unfinished(row, cost))),
+        hours.column(rows, |row| Some(format_total_or_lower_bound(row, row.extra_node_hours))),
+        cost.column(rows, |row| row.extra_cost.map(|cost| format_total_or_lower_bound(row, cost))),
     ];
     let never_ends = rows.iter().any(|row| row.endings.keys().any(|ending| !ending.is_final()));
     let note = "\"+\" marks an upgrade that never ends, and is counted only until the simulation stops.";
@@ -217,7 +217,7 @@ pub(crate) fn ranking_and_costs_table(comparison: &Comparison) -> MetricTable {
 }
 
 /// The comparison table that shows how close each variant came to an outage.
-pub(crate) fn outage_margin_comparison_table(comparison: &Comparison) -> MetricTable {
+pub(crate) fn safety_margins_table(comparison: &Comparison) -> MetricTable {
     let rows = &comparison.rows;
     let tolerance = MetricColumnLabels::new(
         "tolerance",
@@ -310,7 +310,7 @@ pub(crate) fn ranking_method_text(comparison: &Comparison) -> String {
 
 /// Returns `(label, text)` notes on how a comparison was set up: overridden settings, injected fault kinds,
 /// infrastructure settings that were made equal for all compared scenarios, and warnings.
-pub(crate) fn labeled_assumptions(comparison: &Comparison) -> Vec<(&'static str, String)> {
+pub(crate) fn comparison_setup_notes(comparison: &Comparison) -> Vec<(&'static str, String)> {
     let mut warned: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for row in &comparison.rows {
         row.warnings.iter().for_each(|warning| warned.entry(warning).or_default().push(&row.label));
@@ -328,7 +328,7 @@ pub(crate) fn labeled_assumptions(comparison: &Comparison) -> Vec<(&'static str,
 /// The labelled notes of the Assumptions section in a comparison's Markdown and HTML reports.
 pub(crate) fn assumptions_section_notes(comparison: &Comparison) -> Vec<(&'static str, String)> {
     let mut notes = caveats::labeled_verdict_caveat_paragraphs(&comparison.caveats, comparison.verdict());
-    notes.extend(labeled_assumptions(comparison));
+    notes.extend(comparison_setup_notes(comparison));
     notes.extend(comparison.existing_problems.iter().map(|problem| ("Before the upgrade", problem.clone())));
     notes
 }

@@ -27,7 +27,7 @@ pub fn within(comparison: &Comparison, columns: usize, color: bool) -> String {
         content::ranking_metrics_table(comparison),
         content::fault_risk_comparison_table(comparison),
         content::costs_table(comparison),
-        content::outage_margin_comparison_table(comparison),
+        content::safety_margins_table(comparison),
         content::same_seed_comparison_table(comparison),
     ];
     let metrics_width = tables.iter().map(|table| column_widths(table).iter().sum::<usize>()).max().unwrap_or_default();
@@ -103,7 +103,7 @@ fn print_comparison_settings_and_warnings(page: &mut Page, comparison: &Comparis
     }
     page.heading("ASSUMPTIONS", "");
     page.paragraph("  ", &content::ranking_method_text(comparison));
-    for (label, text) in content::labeled_assumptions(comparison) {
+    for (label, text) in content::comparison_setup_notes(comparison) {
         page.paragraph(&format!("  {}: ", label.to_lowercase()), &text);
     }
 }

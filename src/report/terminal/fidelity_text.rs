@@ -27,10 +27,10 @@ pub fn render(fidelity: &FidelityReport, style: impl Into<TerminalStyle>) -> Str
     for experiment in &fidelity.families {
         print_experiment_metrics(&mut page, experiment);
     }
-    print_fit_to_published_reports(&mut page, &fidelity.public_cases);
+    print_published_case_results(&mut page, &fidelity.public_cases);
     print_prediction_interval_coverage(&mut page, &fidelity.coverage);
-    print_fit_by_k8s_version(&mut page, &fidelity.families);
-    print_metric_fit_totals(&mut page, fidelity);
+    print_accuracy_by_k8s_version(&mut page, &fidelity.families);
+    print_accuracy_totals(&mut page, fidelity);
     page.finish()
 }
 
@@ -194,7 +194,7 @@ fn format_p_value(p: f64) -> String {
     }
 }
 
-fn print_fit_to_published_reports(page: &mut Page, cases: &[PublishedResult]) {
+fn print_published_case_results(page: &mut Page, cases: &[PublishedResult]) {
     if cases.is_empty() {
         return;
     }
@@ -243,7 +243,7 @@ fn print_prediction_interval_coverage(page: &mut Page, tests: &[Coverage]) {
 }
 
 /// Prints how well the simulation matches real measurements for each Kubernetes version, if there are several.
-fn print_fit_by_k8s_version(page: &mut Page, families: &[ExperimentResult]) {
+fn print_accuracy_by_k8s_version(page: &mut Page, families: &[ExperimentResult]) {
     let mut by_version = BTreeMap::<&str, (Totals, [usize; 2])>::new();
     for setting in families.iter().flat_map(|experiment| &experiment.settings) {
         let (totals, values) = by_version.entry(setting.version()).or_default();
@@ -271,7 +271,7 @@ fn print_fit_by_k8s_version(page: &mut Page, families: &[ExperimentResult]) {
     }
 }
 
-fn print_metric_fit_totals(page: &mut Page, fidelity: &FidelityReport) {
+fn print_accuracy_totals(page: &mut Page, fidelity: &FidelityReport) {
     let rows = &fidelity.rows;
     let summary = format!(
         "{} compared: {} fit, {} differ (OFF), {} with too wide a simulated range (WIDE)",

@@ -60,7 +60,7 @@ pub fn hint((number, of): (usize, usize), hint: &str, style: impl Into<TerminalS
 
 /// Formats a lab hint: its text, then the file edits that it suggests. The edits keep their indentation, so that they
 /// can be pasted.
-pub(crate) fn hint_with_edits(hint: &LabHint) -> String {
+pub(crate) fn format_lab_hint(hint: &LabHint) -> String {
     let mut parts = vec![hint.text.clone()];
     for edit in &hint.edits {
         let (file, new) = (&edit.file, edit.new_text.trim_matches('\n'));
@@ -145,7 +145,7 @@ fn print_passed_lab(lab: &LabDefinition, dir: &Path, page: &mut Page) {
 /// Renders the reference solutions of labs with their explanations. Each input is `((lab number, lab), whether its
 /// solution passed)`.
 pub fn answers(tried: &[((usize, &Lab), bool)], style: impl Into<TerminalStyle>) -> String {
-    render_lab_solutions(&LabWithDefects::from_labs_and_solution_results(tried), style.into())
+    render_lab_solutions(&LabWithDefects::from_legacy_labs_and_results(tried), style.into())
 }
 
 /// Renders the solutions of these training labs, with their explanations and defects.

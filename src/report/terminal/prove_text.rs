@@ -230,16 +230,16 @@ fn proof_stage_summary(stage: &ProofStage, proof: &Proof) -> String {
             };
             format!(
                 "{moments} x {aimed} = {before} injection points{every}; {run}; {refuted}{}",
-                describe_search_pruning_cross_check(proof)
+                describe_search_shortcut_check(proof)
             )
         }
-        (SearchMethod::Enumerated, Some(firsts)) => fault_pairs_summary(stage, proof, firsts, &refuted),
+        (SearchMethod::Enumerated, Some(firsts)) => two_fault_runs_summary(stage, proof, firsts, &refuted),
     }
 }
 
 /// To save time, `rollproof prove` stops a run once the cluster recovers from its fault, and skips equivalent faults.
 /// This describes whether a random sample of runs without those shortcuts found the same failures.
-fn describe_search_pruning_cross_check(proof: &Proof) -> String {
+fn describe_search_shortcut_check(proof: &Proof) -> String {
     let checks = ShortcutChecks::of(&proof.batches);
     let mut summary = match (checks.both_ways, checks.refuted_to_the_end, checks.refuted_until_over) {
         (0, ..) => String::new(),
@@ -263,7 +263,7 @@ fn describe_search_pruning_cross_check(proof: &Proof) -> String {
 
 /// Summarizes the runs of `rollproof prove` that had two injected faults each. `first_fault_count` is the number of
 /// different faults that were tried as the earlier of the two.
-fn fault_pairs_summary(stage: &ProofStage, proof: &Proof, first_fault_count: u64, refuted: &str) -> String {
+fn two_fault_runs_summary(stage: &ProofStage, proof: &Proof, first_fault_count: u64, refuted: &str) -> String {
     let tally = &stage.tally;
     let before = format_count(stage.placements_before.unwrap_or_default());
     let all = format_count(stage.moments.unwrap_or_default() * stage.aimed);

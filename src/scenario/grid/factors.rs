@@ -26,7 +26,7 @@ pub(super) struct ComparisonAxisValue {
 }
 
 impl ComparisonAxis {
-    pub(super) fn to_factor(&self) -> Factor {
+    pub(super) fn to_axis_summary(&self) -> Factor {
         Factor { name: self.name.clone(), values: self.values.iter().map(|level| level.value.clone()).collect_vec() }
     }
 }

@@ -137,7 +137,7 @@ pub fn expand(base: &Scenario, request: &GridRequest) -> Result<(Grid, Vec<Scena
     }
     number_duplicate_names(&mut cells);
     Ok((
-        Grid { factors: axes.iter().map(ComparisonAxis::to_factor).collect_vec(), cells, shared_infrastructure },
+        Grid { factors: axes.iter().map(ComparisonAxis::to_axis_summary).collect_vec(), cells, shared_infrastructure },
         scenarios,
     ))
 }

@@ -4,7 +4,7 @@ use crate::config::constructors::{
     bool_setting, count_setting, define_table, dist_setting, duration_setting, estimate, interval_setting, setting,
 };
 use crate::config::{Setting, SettingKind};
-use crate::scenario::settings::section::{PresetCatalog, TableDefinition};
+use crate::scenario::settings::section::{PresetCatalog, TomlTableDefinition};
 
 /// Defaults, with their sources, for how a load balancer retries a connection that a target refuses or ignores.
 pub(crate) struct RetryDefaults {
@@ -92,7 +92,7 @@ struct ApiBalancerDefaults {
     fail_open: &'static str,
 }
 
-const NO_VIRTUAL_IP_LEASE_SOURCE: &str =
+const UNUSED_LEASE_DURATION_SOURCE: &str =
     "rollproof's choice: the lease duration is unused for this load balancer, because only a virtual IP has a lease";
 
 const HEALTH_CHECK_INTERVAL_HELP: &str = "Interval between health checks of each API server.";
@@ -194,7 +194,7 @@ const fn propagation_delay_settings(defaults: &ApiBalancerDefaults) -> [Setting;
     ]
 }
 
-static ELB_CLASSIC_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static ELB_CLASSIC_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "elb-classic",
     "An AWS Classic Load Balancer (ELB), as configured by kOps up to 1.18.",
     &ELB_CLASSIC_SETTINGS,
@@ -216,12 +216,12 @@ static ELB_CLASSIC_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBala
     propagation_source: estimate!("a Classic ELB applies health and registration changes within seconds"),
     deregistration_delay: "{ uniform = [\"1s\", \"5s\"] }",
     vip_lease: "\"0s\"",
-    vip_lease_source: NO_VIRTUAL_IP_LEASE_SOURCE,
+    vip_lease_source: UNUSED_LEASE_DURATION_SOURCE,
     on_unhealthy: "\"keep\"",
     fail_open: "false",
 });
 
-static NLB_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static NLB_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "nlb",
     "An AWS Network Load Balancer (NLB), as configured by current kOps releases.",
     &NLB_SETTINGS,
@@ -243,12 +243,12 @@ static NLB_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefa
         unhealthy, and about 120 s after deregistration",
     deregistration_delay: "{ uniform = [\"100s\", \"140s\"] }",
     vip_lease: "\"0s\"",
-    vip_lease_source: NO_VIRTUAL_IP_LEASE_SOURCE,
+    vip_lease_source: UNUSED_LEASE_DURATION_SOURCE,
     on_unhealthy: "\"cut\"",
     fail_open: "true",
 });
 
-static HAPROXY_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static HAPROXY_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "haproxy",
     "HAProxy with a /readyz health check. It closes the sessions of an API server that is marked down.",
     &HAPROXY_SETTINGS,
@@ -276,12 +276,12 @@ static HAPROXY_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancer
     propagation_source: HAPROXY_MANUAL_SOURCE,
     deregistration_delay: "\"0s\"",
     vip_lease: "\"0s\"",
-    vip_lease_source: NO_VIRTUAL_IP_LEASE_SOURCE,
+    vip_lease_source: UNUSED_LEASE_DURATION_SOURCE,
     on_unhealthy: "\"cut\"",
     fail_open: "false",
 });
 
-static NO_LOAD_BALANCER_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static NO_LOAD_BALANCER_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "none",
     "No load balancer: clients find API servers through DNS and cache the records for one minute.",
     &NO_BALANCER_SETTINGS,
@@ -310,12 +310,12 @@ static NO_BALANCER_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBala
     propagation_source: KOPS_DNS_TTL_SOURCE,
     deregistration_delay: "{ uniform = [\"0s\", \"60s\"] }",
     vip_lease: "\"0s\"",
-    vip_lease_source: NO_VIRTUAL_IP_LEASE_SOURCE,
+    vip_lease_source: UNUSED_LEASE_DURATION_SOURCE,
     on_unhealthy: "\"keep\"",
     fail_open: "true",
 });
 
-static KUBE_VIP_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static KUBE_VIP_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "kube-vip",
     "A kube-vip virtual IP, served by the control-plane node that holds a Kubernetes Lease.",
     &KUBE_VIP_SETTINGS,
@@ -349,7 +349,7 @@ static KUBE_VIP_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalance
     fail_open: "false",
 });
 
-static KEEPALIVED_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static KEEPALIVED_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "keepalived",
     "A keepalived virtual IP whose check script queries the local API server. The first control-plane node has \
      priority.",
@@ -379,7 +379,7 @@ static KEEPALIVED_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalan
     fail_open: "false",
 });
 
-static TALOS_VIP_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static TALOS_VIP_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "talos-vip",
     "The Talos virtual IP, served by the control-plane node that wins an election in etcd.",
     &TALOS_VIP_SETTINGS,

@@ -68,7 +68,7 @@ pub(crate) fn read_cluster_table(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> 
     ctx.resolved_toml.write_table("[cluster.timings]", &timings.to_toml_lines());
     let cloud = TableValues::read_or_defaults(&CLOUD_SETTINGS_TABLE, &cluster.optional("cloud"));
     ctx.resolved_toml.write_table("[cluster.cloud]", &cloud.to_toml_lines());
-    let quota = cloud.optional("quota", SettingValues::count).map(|count| count as u32);
+    let quota = cloud.get_optional("quota", SettingValues::count).map(|count| count as u32);
     let allows_pending = cluster.optional("allow_pending_pods").bool().unwrap_or(false);
     if allows_pending {
         ctx.resolved_toml.write_table("[cluster]", &["allow_pending_pods = true".to_owned()]);
@@ -133,9 +133,9 @@ fn read_etcd(ctx: &mut ReadContext<'_>, item: &Item<'_>, from: Version, to: Vers
         to: etcd_to,
         heartbeat: fields.values.span("heartbeat"),
         election: fields.values.span("election"),
-        pre_vote: fields.optional("pre_vote", SettingValues::flag),
+        pre_vote: fields.get_optional("pre_vote", SettingValues::flag),
         fsync: fields.values.dist("fsync"),
-        fsync_busy: fields.optional("fsync_busy", SettingValues::dist),
+        fsync_busy: fields.get_optional("fsync_busy", SettingValues::dist),
     };
     if spec.election < spec.heartbeat * MIN_ELECTION_TIMEOUT_IN_HEARTBEATS {
         let place = fields.location_if_set("election").or(fields.location_if_set("heartbeat")).unwrap_or(item.place());
@@ -297,7 +297,7 @@ fn build_controller_limits(fields: &TableValues) -> ControllerLimits {
 fn build_controllers_spec(fields: &TableValues) -> ControllersSpec {
     let values = &fields.values;
     ControllersSpec {
-        node_monitor_grace: fields.optional("node_monitor_grace", SettingValues::span),
+        node_monitor_grace: fields.get_optional("node_monitor_grace", SettingValues::span),
         node_monitor_period: values.span("node_monitor_period"),
         lease_duration: values.span("lease_duration"),
         renew_deadline: values.span("renew_deadline"),
@@ -309,7 +309,7 @@ fn build_controllers_spec(fields: &TableValues) -> ControllersSpec {
         }),
         pod_eviction_timeout: values.span("pod_eviction_timeout"),
         cache_sync: values.dist("cache_sync"),
-        restart: fields.optional("restart", SettingValues::dist),
+        restart: fields.get_optional("restart", SettingValues::dist),
     }
 }
 
@@ -325,10 +325,10 @@ fn build_timings(fields: &TableValues) -> Timings {
         container_start: dist("container_start"),
         sandbox_removal: dist("sandbox_removal"),
         kubelets_together: fields.values.choice("kubelets_started") == "together",
-        reclaim: fields.optional("reclaim", SettingValues::dist),
+        reclaim: fields.get_optional("reclaim", SettingValues::dist),
         proxy_sync: dist("proxy_sync"),
         proxy_start: dist("proxy_start"),
         kubelet_start: dist("kubelet_start"),
-        proxy_min_sync: fields.optional("proxy_min_sync", SettingValues::span),
+        proxy_min_sync: fields.get_optional("proxy_min_sync", SettingValues::span),
     }
 }

@@ -6,7 +6,7 @@ use crate::config::constructors::{
     estimate, interval_setting, resource_setting, setting,
 };
 use crate::config::{CatalogEntry, Resource, Setting, SettingKind};
-use crate::scenario::settings::section::{OptionalSetting, TableDefinition};
+use crate::scenario::settings::section::{OptionalSetting, TomlTableDefinition};
 use crate::world::spec::MAX_CONTROLLER_FLAG_VALUE;
 
 const LEADER_ELECTION_SOURCE: &str = "kubernetes component-base/config/v1alpha1/defaults.go";
@@ -16,7 +16,7 @@ const API_CLIENT_LIMITS_SOURCE: &str =
 const CONTROLLER_WORKER_DEFAULTS_SOURCE: &str = "kubernetes pkg/controller/*/config/v1alpha1/defaults.go";
 const ETCD_DEFAULTS_SOURCE: &str = "etcd embed/config.go";
 
-pub(crate) static CONTROL_PLANE_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(crate) static CONTROL_PLANE_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "control-plane",
     "The control-plane nodes.",
     &CONTROL_PLANE_SETTINGS,
@@ -81,13 +81,13 @@ static CONTROL_PLANE_SETTINGS: [Setting; 7] = [
     ),
 ];
 
-pub(crate) static API_SERVER_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(crate) static API_SERVER_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "api-server",
     "The kube-apiserver on each control-plane node.",
     &API_SERVER_SETTINGS,
     &["kubernetes apiserver pkg/server/config.go"],
 ))
-.with_optionals(&[&OPTIONAL_LIVENESS_FAILURE_THRESHOLD]);
+.with_optional_keys(&[&OPTIONAL_LIVENESS_FAILURE_THRESHOLD]);
 /// The failureThreshold of kube-apiserver's liveness probe. Source: kops upup/models/nodeup.
 static OPTIONAL_LIVENESS_FAILURE_THRESHOLD: OptionalSetting = OptionalSetting::unset_by_default(
     "by-tool",
@@ -142,13 +142,13 @@ static API_SERVER_SETTINGS: [Setting; 6] = [
     ),
 ];
 
-pub(crate) static CONTROLLER_MANAGER_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(crate) static CONTROLLER_MANAGER_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "controllers",
     "Settings of kube-controller-manager. The leader election settings also apply to kube-scheduler.",
     &CONTROLLER_MANAGER_SETTINGS,
     &[LEADER_ELECTION_SOURCE, NODE_LIFECYCLE_DEFAULTS_SOURCE],
 ))
-.with_optionals(&[
+.with_optional_keys(&[
     &OPTIONAL_NODE_MONITOR_GRACE_PERIOD,
     &OPTIONAL_POD_EVICTION_MODE,
     &OPTIONAL_CONTROLLER_RESTART_DELAY,
@@ -302,13 +302,13 @@ static OPTIONAL_CONTROLLER_RESTART_DELAY: OptionalSetting = OptionalSetting::set
     ),
 );
 
-pub(crate) static ETCD_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(crate) static ETCD_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "etcd",
     "The etcd cluster, with one member on each control-plane node.",
     &ETCD_SETTINGS,
     &[ETCD_DEFAULTS_SOURCE],
 ))
-.with_optionals(&[&OPTIONAL_ETCD_PRE_VOTE, &OPTIONAL_FSYNC_LATENCY_WHEN_BUSY]);
+.with_optional_keys(&[&OPTIONAL_ETCD_PRE_VOTE, &OPTIONAL_FSYNC_LATENCY_WHEN_BUSY]);
 /// The longest election timeout that etcd accepts. Source: etcd embed/config.go, maxElectionMs.
 const MAX_ELECTION_TIMEOUT: Span = Span::secs(50);
 static ETCD_SETTINGS: [Setting; 3] = [
@@ -357,8 +357,8 @@ static OPTIONAL_FSYNC_LATENCY_WHEN_BUSY: OptionalSetting = OptionalSetting::unse
     ),
 );
 
-pub(crate) static CLUSTER_TIMINGS_TABLE: TableDefinition = TableDefinition::new(&CLUSTER_TIMINGS_TABLE_ENTRY)
-    .with_optionals(&[&OPTIONAL_KUBE_PROXY_MIN_SYNC_PERIOD, &OPTIONAL_POD_RESOURCE_RECLAIM_DELAY]);
+pub(crate) static CLUSTER_TIMINGS_TABLE: TomlTableDefinition = TomlTableDefinition::new(&CLUSTER_TIMINGS_TABLE_ENTRY)
+    .with_optional_keys(&[&OPTIONAL_KUBE_PROXY_MIN_SYNC_PERIOD, &OPTIONAL_POD_RESOURCE_RECLAIM_DELAY]);
 static OPTIONAL_KUBE_PROXY_MIN_SYNC_PERIOD: OptionalSetting = OptionalSetting::unset_by_default(
     "by-version",
     &duration_setting(

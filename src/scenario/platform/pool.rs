@@ -107,8 +107,8 @@ pub(crate) fn collect_pool_prices(pools: &[ParsedPool], problems: &Diagnostics) 
 
 /// Reads a pool's autoscaling range. `min_size` defaults to 1 and requires `max_size`.
 fn read_autoscaling_range(ctx: &ReadContext<'_>, fields: &TableValues, place: InputLocation) -> Option<(u32, u32)> {
-    let least = fields.optional("min_size", SettingValues::count).map(|count| count as u32);
-    let most = fields.optional("max_size", SettingValues::count).map(|count| count as u32);
+    let least = fields.get_optional("min_size", SettingValues::count).map(|count| count as u32);
+    let most = fields.get_optional("max_size", SettingValues::count).map(|count| count as u32);
     match (least, most) {
         (least, Some(most)) if least.unwrap_or(1) <= most => Some((least.unwrap_or(1), most)),
         (None, None) => None,

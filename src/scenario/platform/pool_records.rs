@@ -5,19 +5,19 @@ use crate::config::constructors::{
     estimate, interval_setting, resource_setting, setting,
 };
 use crate::config::{Resource, Setting, SettingKind};
-use crate::scenario::settings::section::{OptionalSetting, PresetCatalog, TableDefinition};
+use crate::scenario::settings::section::{OptionalSetting, PresetCatalog, TomlTableDefinition};
 
 const KOPS_DEFAULT_INSTANCE_TYPE_SOURCE: &str =
     "kops upup/pkg/fi/cloudup/populateinstancegroup_spec.go: t2.medium, two cores and 4 GiB";
 
 /// The basic settings of `[[node_pool]]`, without its name and nested tables.
-pub(crate) static NODE_POOL_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(crate) static NODE_POOL_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "node-pool",
     "A pool of identical worker nodes.",
     &NODE_POOL_SETTINGS,
     &[KOPS_DEFAULT_INSTANCE_TYPE_SOURCE],
 ))
-.with_optionals(&[&OPTIONAL_POOL_MIN_SIZE, &OPTIONAL_POOL_MAX_SIZE]);
+.with_optional_keys(&[&OPTIONAL_POOL_MIN_SIZE, &OPTIONAL_POOL_MAX_SIZE]);
 static NODE_POOL_SETTINGS: [Setting; 8] = [
     count_setting(
         "count",
@@ -149,13 +149,13 @@ const fn machine_settings(defaults: &MachineDefaults) -> [Setting; 6] {
     ]
 }
 
-static EC2_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static EC2_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "ec2",
     "An EC2 instance that kOps runs in an Auto Scaling group and that downloads its binaries at boot.",
     &EC2_SETTINGS,
     &["kubernetes/kops issue 6349: control-plane nodes returned after 2 to 3 minutes", "kops nodeup"],
 ))
-.with_optionals(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
+.with_optional_keys(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
 static EC2_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
     source: estimate!(
         "all start-up steps of a kOps node on EC2 add up to 2 to 3 minutes (kops issue 6349), of which boot is 20 to \
@@ -168,13 +168,13 @@ static EC2_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
     volume_attach_time: "{ uniform = [\"15s\", \"60s\"] }",
 });
 
-static EC2_PREBUILT_IMAGE_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static EC2_PREBUILT_IMAGE_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "ec2-image",
     "An EC2 instance that boots from an image with all binaries preinstalled.",
     &EC2_PREBUILT_IMAGE_SETTINGS,
     &[EC2_BOOT_TIME_SOURCE],
 ))
-.with_optionals(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
+.with_optional_keys(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
 const EC2_BOOT_TIME_SOURCE: &str = "awslabs/amazon-eks-ami issue 1099: nodes register 28 to 39 s after the launch request; \
      aws/karpenter-provider-aws issues 3102 and 6128: Ready after 70 to 100 s";
 static EC2_PREBUILT_IMAGE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
@@ -186,13 +186,13 @@ static EC2_PREBUILT_IMAGE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefa
     volume_attach_time: "{ uniform = [\"15s\", \"60s\"] }",
 });
 
-static GCE_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static GCE_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "gce",
     "A Compute Engine instance, as provisioned by GKE.",
     &GCE_SETTINGS,
     &[GCE_BOOT_TIME_SOURCE],
 ))
-.with_optionals(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
+.with_optional_keys(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
 const GCE_BOOT_TIME_SOURCE: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: on GCE, usually 3 to 4 minutes from a \
     scale-up request until pods run";
 static GCE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
@@ -204,13 +204,13 @@ static GCE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
     volume_attach_time: "{ uniform = [\"15s\", \"60s\"] }",
 });
 
-static AZURE_VM_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static AZURE_VM_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "azure",
     "An instance in an Azure Virtual Machine Scale Set, as provisioned by AKS.",
     &AZURE_VM_SETTINGS,
     &[AZURE_BOOT_TIME_SOURCE],
 ))
-.with_optionals(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
+.with_optional_keys(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
 const AZURE_BOOT_TIME_SOURCE: &str = "Azure/AKS issue 1898: adding a node takes about 5 minutes; AKS documentation gives \
     the same time for pods that wait for a new node";
 static AZURE_VM_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
@@ -222,14 +222,14 @@ static AZURE_VM_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
     volume_attach_time: "{ uniform = [\"15s\", \"60s\"] }",
 });
 
-static IN_PLACE_HOST_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static IN_PLACE_HOST_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "in-place",
     "A host that is not replaced: its Kubernetes processes are stopped and restarted in place.",
     &IN_PLACE_HOST_SETTINGS,
     &["rollproof's estimate of in-place restart times: based on Kubernetes 1.20.2 processes on a 2-core Linux \
          host"],
 ))
-.with_optionals(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
+.with_optional_keys(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
 static IN_PLACE_HOST_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
     source: "rollproof's estimate of in-place restart times: based on stopping Kubernetes 1.20.2 processes for 5 s on \
              a 2-core Linux host",
@@ -364,7 +364,7 @@ const fn node_group_settings(defaults: &NodeGroupDefaults) -> [Setting; 8] {
 const INSTANCE_HEALTH_CHECKS_OFF_SOURCE: &str = "rollproof's choice: instance health checks are off, so that automatic \
                    replacement does not shorten injected faults; real Auto Scaling groups enable them";
 
-static AUTO_SCALING_GROUP_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static AUTO_SCALING_GROUP_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "auto-scaling-group",
     "An AWS Auto Scaling group. It uses other zones when one has no capacity, and first terminates instances \
      with the oldest launch template.",
@@ -374,7 +374,7 @@ static AUTO_SCALING_GROUP_PRESET_TABLE: TableDefinition = TableDefinition::new(&
         "Amazon EC2 Auto Scaling, Control which instances terminate during scale in",
     ],
 ))
-.with_optionals(&[&OPTIONAL_ZONE_INSTANCE_CAPACITY]);
+.with_optional_keys(&[&OPTIONAL_ZONE_INSTANCE_CAPACITY]);
 static AUTO_SCALING_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&AUTO_SCALING_GROUP_DEFAULTS);
 static MANAGED_NODE_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDefaults {
     rebalances_zones: ("true", ZONE_REBALANCE_SOURCE),
@@ -398,27 +398,27 @@ const AUTO_SCALING_GROUP_DEFAULTS: NodeGroupDefaults = NodeGroupDefaults {
         "rollproof's choice: zone rebalancing is off, because this preset also models other tools' node groups; real \
          Auto Scaling groups rebalance zones",
     ),
-    rebalance_drain_timeout: NO_NODE_DRAIN_VALUE_AND_SOURCE,
+    rebalance_drain_timeout: ZERO_DRAIN_TIMEOUT_WITH_SOURCE,
 };
-const NO_NODE_DRAIN_VALUE_AND_SOURCE: (&str, &str) =
+const ZERO_DRAIN_TIMEOUT_WITH_SOURCE: (&str, &str) =
     ("\"0s\"", "rollproof's choice: a cloud's node group does not drain nodes unless a lifecycle hook is installed");
 
-static MANAGED_NODE_GROUP_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static MANAGED_NODE_GROUP_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "managed-node-group",
     "The Auto Scaling group of an EKS managed node group, in which zone rebalancing cannot be disabled.",
     &MANAGED_NODE_GROUP_SETTINGS,
     &["Amazon EC2 Auto Scaling, Availability Zone distribution", ZONE_REBALANCE_SOURCE],
 ))
-.with_optionals(&[&OPTIONAL_ZONE_INSTANCE_CAPACITY]);
+.with_optional_keys(&[&OPTIONAL_ZONE_INSTANCE_CAPACITY]);
 const ZONE_REBALANCE_SOURCE: &str = "aws/containers-roadmap issue 1453";
 
-static GCE_INSTANCE_GROUP_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static GCE_INSTANCE_GROUP_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "instance-group",
     "A Compute Engine managed instance group. GKE creates one per zone.",
     &INSTANCE_GROUP_SETTINGS,
     &["Compute Engine, Working with managed instances", "GKE, Regional clusters: one instance group per zone"],
 ))
-.with_optionals(&[&OPTIONAL_ZONE_INSTANCE_CAPACITY]);
+.with_optional_keys(&[&OPTIONAL_ZONE_INSTANCE_CAPACITY]);
 static INSTANCE_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDefaults {
     zone_fallback: ("false", "GKE: each instance group launches instances only in its own zone"),
     launch_retry: "\"15s\"",
@@ -431,16 +431,16 @@ static INSTANCE_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDef
     ),
     health_source: "Compute Engine, autohealing: off unless a health check is configured; GKE repairs nodes itself",
     rebalances_zones: ("false", "GKE, Regional clusters: each zone has its own instance group"),
-    rebalance_drain_timeout: NO_NODE_DRAIN_VALUE_AND_SOURCE,
+    rebalance_drain_timeout: ZERO_DRAIN_TIMEOUT_WITH_SOURCE,
 });
 
-static AZURE_SCALE_SET_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static AZURE_SCALE_SET_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "scale-set",
     "An Azure Virtual Machine Scale Set that spans a fixed set of zones.",
     &SCALE_SET_SETTINGS,
     &["Azure, Custom scale-in policies of scale sets", "AKS troubleshooting, ZonalAllocationFailed"],
 ))
-.with_optionals(&[&OPTIONAL_ZONE_INSTANCE_CAPACITY]);
+.with_optional_keys(&[&OPTIONAL_ZONE_INSTANCE_CAPACITY]);
 static SCALE_SET_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDefaults {
     zone_fallback: ("false", "AKS troubleshooting, ZonalAllocationFailed and AllocationFailed: the request fails"),
     launch_retry: "\"60s\"",
@@ -448,7 +448,7 @@ static SCALE_SET_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDefaults
     scale_in_policy: ("\"newest\"", "Azure, scale-in policy Default: balance the zones, then the highest instance id"),
     health_source: "Azure, automatic instance repairs: off by default",
     rebalances_zones: ("false", "Azure, scale sets over zones: automatic zone balance is off by default"),
-    rebalance_drain_timeout: NO_NODE_DRAIN_VALUE_AND_SOURCE,
+    rebalance_drain_timeout: ZERO_DRAIN_TIMEOUT_WITH_SOURCE,
 });
 
 static OPTIONAL_ZONE_INSTANCE_CAPACITY: OptionalSetting = OptionalSetting::unset_by_default(
@@ -463,13 +463,13 @@ static OPTIONAL_ZONE_INSTANCE_CAPACITY: OptionalSetting = OptionalSetting::unset
     ),
 );
 
-pub(crate) static CLOUD_SETTINGS_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(crate) static CLOUD_SETTINGS_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "cloud",
     "The cloud account that the cluster's instances run in.",
     &[],
     &["AWS Service Quotas; Compute Engine quotas"],
 ))
-.with_optionals(&[&OPTIONAL_INSTANCE_QUOTA]);
+.with_optional_keys(&[&OPTIONAL_INSTANCE_QUOTA]);
 /// How many instances the cloud account may run at once. Source: AWS Service Quotas; Compute Engine quotas.
 static OPTIONAL_INSTANCE_QUOTA: OptionalSetting = OptionalSetting::unset_by_default(
     "unlimited",

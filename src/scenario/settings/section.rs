@@ -11,20 +11,23 @@ use crate::config::{
 use crate::scenario::cloud::PresetNameAndSource;
 
 #[derive(Debug)]
-pub(crate) struct TableDefinition {
+pub(crate) struct TomlTableDefinition {
     /// The table's name, its description, and those of its settings that always have a value.
     pub(crate) entry: &'static CatalogEntry,
     /// The table's settings that can be turned off with a keyword such as `none`.
     pub(crate) optionals: &'static [&'static OptionalSetting],
 }
 
-impl TableDefinition {
-    pub(crate) const fn new(entry: &'static CatalogEntry) -> TableDefinition {
-        TableDefinition { entry, optionals: &[] }
+impl TomlTableDefinition {
+    pub(crate) const fn new(entry: &'static CatalogEntry) -> TomlTableDefinition {
+        TomlTableDefinition { entry, optionals: &[] }
     }
 
-    pub(crate) const fn with_optionals(self, optionals: &'static [&'static OptionalSetting]) -> TableDefinition {
-        TableDefinition { optionals, ..self }
+    pub(crate) const fn with_optional_keys(
+        self,
+        optionals: &'static [&'static OptionalSetting],
+    ) -> TomlTableDefinition {
+        TomlTableDefinition { optionals, ..self }
     }
 }
 
@@ -56,7 +59,7 @@ impl OptionalSetting {
         self.entry.settings.first().map_or("", |setting| setting.key)
     }
 
-    fn source(&self) -> &'static str {
+    fn citation(&self) -> &'static str {
         self.entry.settings.first().map_or("", |setting| setting.source)
     }
 
@@ -88,7 +91,7 @@ impl OptionalSettingValue {
         match (&self.values, self.location) {
             (Some(values), _) => resolved(values).concat(),
             (None, Some(_)) => format!("{key} = \"{keyword}\""),
-            (None, None) => format!("{key} = \"{keyword}\"  # default: {}", self.definition.source()),
+            (None, None) => format!("{key} = \"{keyword}\"  # default: {}", self.definition.citation()),
         }
     }
 }
@@ -102,14 +105,14 @@ pub(crate) struct TableValues {
 
 impl TableValues {
     /// Reads every setting that `section` defines from a TOML table. The caller must then call `finish` on the reader.
-    pub(crate) fn read(section: &'static TableDefinition, reader: &mut Reader<'_>) -> TableValues {
+    pub(crate) fn read(section: &'static TomlTableDefinition, reader: &mut Reader<'_>) -> TableValues {
         let values = crate::config::read(section.entry, reader);
         let optionals = section.optionals.iter().map(|optional| optional.read(reader)).collect_vec();
         TableValues { values, optionals }
     }
 
     /// Reads the table in `item`, or returns the defaults if `item` is absent or not a table.
-    pub(crate) fn read_or_defaults(section: &'static TableDefinition, item: &Item<'_>) -> TableValues {
+    pub(crate) fn read_or_defaults(section: &'static TomlTableDefinition, item: &Item<'_>) -> TableValues {
         item.table().map_or_else(
             || TableValues::defaults(section),
             |reader| TableValues::read_rejecting_unknown_keys(section, reader),
@@ -118,7 +121,7 @@ impl TableValues {
 
     /// Reads a table that has only the settings of `section`, and reports any other key.
     pub(crate) fn read_rejecting_unknown_keys(
-        section: &'static TableDefinition,
+        section: &'static TomlTableDefinition,
         mut reader: Reader<'_>,
     ) -> TableValues {
         let fields = TableValues::read(section, &mut reader);
@@ -126,7 +129,7 @@ impl TableValues {
         fields
     }
 
-    pub(crate) fn defaults(section: &'static TableDefinition) -> TableValues {
+    pub(crate) fn defaults(section: &'static TomlTableDefinition) -> TableValues {
         let (table, problems) = (Table::empty(InputLocation::Nowhere), Diagnostics::new());
         TableValues::read_rejecting_unknown_keys(section, Reader::new(&table, &problems))
     }
@@ -139,7 +142,7 @@ impl TableValues {
     }
 
     /// Applies `get`, such as [`SettingValues::span`], to the optional setting `key`. `None` if it is turned off.
-    pub(crate) fn optional<T>(&self, key: &str, get: fn(&SettingValues, &str) -> T) -> Option<T> {
+    pub(crate) fn get_optional<T>(&self, key: &str, get: fn(&SettingValues, &str) -> T) -> Option<T> {
         self.optional_setting_values(key).map(|values| get(values, key))
     }
 
@@ -161,7 +164,7 @@ pub(crate) struct PresetCatalog {
     /// A description of the scenario table that these presets are for, for the reference documentation.
     pub(crate) description: &'static str,
     /// The presets. The first is the default.
-    pub(crate) presets: &'static [&'static TableDefinition],
+    pub(crate) presets: &'static [&'static TomlTableDefinition],
     /// The citation that justifies which preset is the default.
     pub(crate) source: &'static str,
 }
@@ -192,7 +195,7 @@ impl PresetCatalog {
         let find = |name| self.presets.iter().copied().find(|section| section.entry.name == name);
         let other = default_preset.and_then(|(name, source)| Some((find(name)?, source)));
         let (first, source) = other.unwrap_or((self.presets[0], self.source));
-        let chosen = |section: &'static TableDefinition, fields: Option<TableValues>, named| {
+        let chosen = |section: &'static TomlTableDefinition, fields: Option<TableValues>, named| {
             let fields = fields.unwrap_or_else(|| TableValues::defaults(section));
             SelectedPreset { preset: section.entry.name, fields, is_explicit: named, source }
         };
@@ -209,7 +212,7 @@ impl PresetCatalog {
         chosen(section, Some(TableValues::read_rejecting_unknown_keys(section, reader)), named)
     }
 
-    fn find_preset(&self, item: &Item<'_>) -> Option<&'static TableDefinition> {
+    fn find_preset(&self, item: &Item<'_>) -> Option<&'static TomlTableDefinition> {
         let names = self.presets.iter().map(|section| (section.entry.name, *section)).collect_vec();
         item.choice(&names)
     }

@@ -13,7 +13,7 @@ use crate::world::spec::{ClusterLayout, Spec};
 
 const PERMANENT_FAULT_KEYWORD: &str = "never";
 
-const EACH_FAULT_TARGET_KEYWORD: &str = "each";
+const ALL_FAULT_TARGETS_KEYWORD: &str = "each";
 
 /// The cluster whose nodes, pods and workloads a fault can name.
 #[derive(Clone, Copy)]
@@ -24,7 +24,7 @@ pub(crate) struct ClusterForFaultTargets<'c> {
 
 impl ClusterForFaultTargets<'_> {
     /// Converts a node's own name, as given in a `nodes` list, to the form `POOL-N`, such as `workers-2`.
-    fn pool_and_index_name_of_node(self, name: &str) -> Option<String> {
+    fn positional_node_name(self, name: &str) -> Option<String> {
         let pools = self.spec.pools.iter().map(|pool| pool.name.as_str()).zip(&self.layout.pools);
         std::iter::once(("master", &self.layout.control_plane)).chain(pools).find_map(|(prefix, group)| {
             Some(format!("{prefix}-{}", group.nodes.iter().position(|node| node.name == name)? + 1))
@@ -144,12 +144,12 @@ fn read_fault_targets(
     let item = reader.required("target");
     let label = item.string()?;
     ctx.resolved_toml.write_line(&format!("target = {}", toml_string_literal(label)));
-    if label == EACH_FAULT_TARGET_KEYWORD {
+    if label == ALL_FAULT_TARGETS_KEYWORD {
         return Some(FaultTarget::all(kind.aim, cluster.spec));
     }
     let resolve = |label: &str| FaultTarget::resolve(label, kind.aim, cluster.spec);
     match resolve(label)
-        .or_else(|unknown| cluster.pool_and_index_name_of_node(label).map_or(Err(unknown), |label| resolve(&label)))
+        .or_else(|unknown| cluster.positional_node_name(label).map_or(Err(unknown), |label| resolve(&label)))
     {
         Ok(target) => Some(vec![target]),
         Err(unknown) => {
@@ -216,7 +216,7 @@ fn read_one_time_fault_trigger(
             let resolve = |text: &str| Trigger::phase(text, offset, cluster.spec);
             let by_node_name = || {
                 let (node, phase) = text.split_once(':')?;
-                Some(resolve(&format!("{}:{phase}", cluster.pool_and_index_name_of_node(node)?)))
+                Some(resolve(&format!("{}:{phase}", cluster.positional_node_name(node)?)))
             };
             match resolve(text).or_else(|unknown| by_node_name().unwrap_or(Err(unknown))) {
                 Ok(trigger) => Some(trigger.into()),

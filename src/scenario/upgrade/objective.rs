@@ -7,7 +7,9 @@ use crate::config::quantity::MAX_DURATION;
 use crate::config::{Diagnostic, Item, Setting, SettingKind, SettingValues, code};
 use crate::observe::laws::{self, Completion, Objective};
 use crate::scenario::context::{ReadContext, toml_string_literal};
-use crate::scenario::settings::section::{OptionalSetting, TableDefinition, TableValues, find_name_index_or_report};
+use crate::scenario::settings::section::{
+    OptionalSetting, TableValues, TomlTableDefinition, find_name_index_or_report,
+};
 
 /// Limits on the length of a simulation run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,13 +29,13 @@ const UNLIMITED_THRESHOLD_KEYWORD: &str = "any";
 /// injected faults, their limit is derived from a run with the same faults but no upgrade.
 pub const EXPOSED_KEY: &str = "max_exposed";
 
-pub(crate) static PASS_CRITERIA_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(crate) static PASS_CRITERIA_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "objective",
     "The limits that an upgrade must stay within for the verdict to be HOLDS.",
     &PASS_CRITERIA_SETTINGS,
     &[ZERO_DOWNTIME_DEFAULT_SOURCE],
 ))
-.with_optionals(&[
+.with_optional_keys(&[
     &OPTIONAL_MAX_LOST_REQUESTS,
     &OPTIONAL_MAX_REQUEST_LOSS_RISK_TIME,
     &OPTIONAL_MAX_QUORUM_LOSSES,
@@ -101,13 +103,13 @@ static OPTIONAL_MAX_API_DEGRADED_TIME: OptionalSetting = OptionalSetting::unset_
 );
 
 /// Defines `objective.max_duration`, the time limit for the whole upgrade. `[objective.faults.N]` has no such key.
-pub(crate) static UPGRADE_TIME_LIMIT_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(crate) static UPGRADE_TIME_LIMIT_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "duration",
     "The time limit for the whole upgrade.",
     &[],
     &[NO_UPGRADE_TIME_LIMIT_SOURCE],
 ))
-.with_optionals(&[&OPTIONAL_MAX_UPGRADE_DURATION]);
+.with_optional_keys(&[&OPTIONAL_MAX_UPGRADE_DURATION]);
 const NO_UPGRADE_TIME_LIMIT_SOURCE: &str = "rollproof's choice: an upgrade may take any time unless you set a limit";
 static OPTIONAL_MAX_UPGRADE_DURATION: OptionalSetting = OptionalSetting::unset_by_default(
     UNLIMITED_THRESHOLD_KEYWORD,
@@ -122,9 +124,9 @@ static OPTIONAL_MAX_UPGRADE_DURATION: OptionalSetting = OptionalSetting::unset_b
 
 /// If the upgrade runs only in recurring maintenance windows, the default limit on simulated time is extended to cover
 /// this many of them. Estimate: a week of daily windows.
-const DEFAULT_MAINTENANCE_WINDOW_COUNT: u64 = 7;
+const MAINTENANCE_WINDOWS_TO_SIMULATE: u64 = 7;
 
-pub(crate) static SIMULATION_LIMITS_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(crate) static SIMULATION_LIMITS_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "limits",
     "Limits on the length of a simulation run.",
     &SIMULATION_LIMIT_SETTINGS,
@@ -170,7 +172,7 @@ pub(crate) struct PassCriteriaByFaultCount {
 }
 
 /// The largest number of faults `N` for which `[objective.faults.N]` can set pass criteria.
-pub(crate) const MAX_FAULTS_WITH_PASS_CRITERIA: u32 = 9;
+pub(crate) const MAX_FAULT_COUNT_IN_PASS_CRITERIA: u32 = 9;
 
 /// Reads the upgrade's pass criteria: `[objective]`, and any `[objective.faults.N]` for runs with N faults.
 pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> PassCriteriaByFaultCount {
@@ -187,13 +189,13 @@ pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Pas
     let max_duration = read_max_duration(ctx, &duration, &plain);
     let mut faults = Vec::new();
     for (key, item) in by_number.entries() {
-        let number = key.name.parse().ok().filter(|number| (1..=MAX_FAULTS_WITH_PASS_CRITERIA).contains(number));
+        let number = key.name.parse().ok().filter(|number| (1..=MAX_FAULT_COUNT_IN_PASS_CRITERIA).contains(number));
         let (Some(number), Some(mut reader)) = (number, item.table()) else {
             let message = format!(
                 "invalid entry `{}` in `objective.faults`: each entry must be a table named after a number of faults",
                 key.name
             );
-            let help = format!("use a number from 1 to {MAX_FAULTS_WITH_PASS_CRITERIA}, as in [objective.faults.1]");
+            let help = format!("use a number from 1 to {MAX_FAULT_COUNT_IN_PASS_CRITERIA}, as in [objective.faults.1]");
             ctx.problems.report(Diagnostic::error(code::VALUE, message, key.place).help(help));
             continue;
         };
@@ -280,11 +282,11 @@ fn pass_criteria_from_fields(fields: &TableValues, invariant_names: Option<Vec<&
     let sets_only_max_lost =
         fields.location_if_set("max_lost").is_some() && fields.location_if_set(EXPOSED_KEY).is_none();
     Objective {
-        max_lost: fields.optional("max_lost", SettingValues::count),
-        max_exposed: fields.optional(EXPOSED_KEY, SettingValues::span).filter(|_| !sets_only_max_lost),
-        quorum_breaks: fields.optional("quorum_breaks", SettingValues::count),
-        max_api_gap: fields.optional("max_api_gap", SettingValues::span),
-        max_api_degraded: fields.optional("max_api_degraded", SettingValues::span),
+        max_lost: fields.get_optional("max_lost", SettingValues::count),
+        max_exposed: fields.get_optional(EXPOSED_KEY, SettingValues::span).filter(|_| !sets_only_max_lost),
+        quorum_breaks: fields.get_optional("quorum_breaks", SettingValues::count),
+        max_api_gap: fields.get_optional("max_api_gap", SettingValues::span),
+        max_api_degraded: fields.get_optional("max_api_degraded", SettingValues::span),
         completion: match fields.values.choice("completion") {
             "may-stop-safely" => Completion::MayStopSafely,
             _ => Completion::MustComplete,
@@ -350,7 +352,7 @@ pub(crate) fn read_limits_table(
     let fields = TableValues::read_or_defaults(&SIMULATION_LIMITS_TABLE, item);
     let (mut horizon, mut lines) = (fields.values.span("horizon"), fields.to_toml_lines());
     let window = strategy.actor().maintenance_window().filter(|window| window.lasts < window.every);
-    let windows = window.map(|window| window.opens + window.every * DEFAULT_MAINTENANCE_WINDOW_COUNT);
+    let windows = window.map(|window| window.opens + window.every * MAINTENANCE_WINDOWS_TO_SIMULATE);
     let allowed = max_duration.map(|most| most + fields.values.span("tail") + Span::secs(1));
     let needed = windows.max(allowed).map_or(Span::ZERO, |needed| (strategy.start() + needed).min(MAX_DURATION));
     if fields.location_if_set("horizon").is_none() && needed > horizon {

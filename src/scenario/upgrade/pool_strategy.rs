@@ -141,7 +141,7 @@ impl PoolStrategies {
 
     /// Builds the simulated upgrade tool, configured with each node pool's own settings. Returns `None` if `strategy`
     /// is no longer the upgrade strategy for which those settings were read.
-    pub(crate) fn build_per_pool_upgrade_actor(&self, strategy: &SelectedStrategy) -> Option<Box<dyn Actor>> {
+    pub(crate) fn build_per_pool_upgrade_tool(&self, strategy: &SelectedStrategy) -> Option<Box<dyn Actor>> {
         std::ptr::eq(self.cluster_tool.strategy, strategy.entry)
             .then(|| self.cluster_tool.build_actor(&strategy.values, &self.pools))
     }

@@ -7,19 +7,19 @@ use crate::config::constructors::{
 use crate::config::{Diagnostic, Item, Reader, Setting, SettingValues, code};
 use crate::fault::{FaultTarget, FaultTargetKind};
 use crate::scenario::context::{ReadContext, toml_string_literal};
-use crate::scenario::settings::section::{OptionalSetting, TableDefinition, TableValues};
+use crate::scenario::settings::section::{OptionalSetting, TableValues, TomlTableDefinition};
 use crate::world::ids::ProbeId;
 use crate::world::spec::{ControlPlaneProbeSpec, ProbeKind, ProbeTarget, Spec};
 
 /// The settings of `[[probe]]`, except `name`, `kind` and `target`.
-pub(crate) static SYNTHETIC_PROBE_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(crate) static SYNTHETIC_PROBE_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "probe",
     "A synthetic probe: a client that sends requests to etcd or the API server and records the results. It adds \
      simulation events and control-plane load.",
     &SYNTHETIC_PROBE_SETTINGS,
     &[SYNTHETIC_PROBE_DEFAULTS_SOURCE],
 ))
-.with_optionals(&[&OPTIONAL_MAX_IN_FLIGHT_REQUESTS, &OPTIONAL_PROBE_STOP_TIME]);
+.with_optional_keys(&[&OPTIONAL_MAX_IN_FLIGHT_REQUESTS, &OPTIONAL_PROBE_STOP_TIME]);
 const SYNTHETIC_PROBE_DEFAULTS_SOURCE: &str =
     "rollproof's choice: this default is arbitrary, because no real tool defines one for a synthetic probe";
 static SYNTHETIC_PROBE_SETTINGS: [Setting; 5] = [
@@ -79,8 +79,8 @@ static OPTIONAL_PROBE_STOP_TIME: OptionalSetting = OptionalSetting::unset_by_def
 pub(crate) const PROBE_KINDS_BY_NAME: [(&str, ProbeKind); 2] =
     [("etcd-put", ProbeKind::EtcdPut), ("api-write", ProbeKind::ApiWrite)];
 /// The value of a synthetic probe's `target` that probes every control-plane node.
-pub(crate) const PROBE_ALL_CONTROL_PLANES_KEYWORD: &str = "each-member";
-pub(crate) const LOAD_BALANCER_TARGET_KEYWORD: &str = "load-balancer";
+pub(crate) const PROBE_TARGET_ALL_CONTROL_PLANE_NODES: &str = "each-member";
+pub(crate) const PROBE_TARGET_LOAD_BALANCER: &str = "load-balancer";
 
 pub(crate) fn read_synthetic_probes(
     ctx: &mut ReadContext<'_>,
@@ -125,20 +125,20 @@ fn read_synthetic_probe(
         overhead: fields.values.dist("overhead"),
         reaction: fields.values.dist("reaction"),
         timeout: fields.values.span("timeout"),
-        in_flight_max: fields.optional("in_flight_max", SettingValues::count).map(|count| count as u32),
+        in_flight_max: fields.get_optional("in_flight_max", SettingValues::count).map(|count| count as u32),
         from: fields.values.span("from"),
-        until: fields.optional("until", SettingValues::span),
+        until: fields.get_optional("until", SettingValues::span),
     })
 }
 
 fn read_probe_target(ctx: &ReadContext<'_>, item: &Item<'_>, kind: ProbeKind, spec: &Spec) -> Option<ProbeTarget> {
     match (item.string()?, kind) {
-        (PROBE_ALL_CONTROL_PLANES_KEYWORD, _) => Some(ProbeTarget::EachMember),
-        (LOAD_BALANCER_TARGET_KEYWORD, ProbeKind::ApiWrite) => Some(ProbeTarget::LoadBalancer),
-        (LOAD_BALANCER_TARGET_KEYWORD, ProbeKind::EtcdPut) => {
+        (PROBE_TARGET_ALL_CONTROL_PLANE_NODES, _) => Some(ProbeTarget::EachMember),
+        (PROBE_TARGET_LOAD_BALANCER, ProbeKind::ApiWrite) => Some(ProbeTarget::LoadBalancer),
+        (PROBE_TARGET_LOAD_BALANCER, ProbeKind::EtcdPut) => {
             let message = "an `etcd-put` probe cannot target `load-balancer`: etcd members have no load balancer";
             let help = format!(
-                "set `target` to `{PROBE_ALL_CONTROL_PLANES_KEYWORD}`, or to a control-plane node such as `master-1`"
+                "set `target` to `{PROBE_TARGET_ALL_CONTROL_PLANE_NODES}`, or to a control-plane node such as `master-1`"
             );
             ctx.problems.report(Diagnostic::error(code::VALUE, message, item.place()).help(help));
             None
@@ -148,7 +148,7 @@ fn read_probe_target(ctx: &ReadContext<'_>, item: &Item<'_>, kind: ProbeKind, sp
             Ok(_) | Err(_) => {
                 let message = format!("`{label}` is not a valid target for a synthetic probe");
                 let help = format!(
-                    "set `target` to `{PROBE_ALL_CONTROL_PLANES_KEYWORD}`, `{LOAD_BALANCER_TARGET_KEYWORD}`, or a \
+                    "set `target` to `{PROBE_TARGET_ALL_CONTROL_PLANE_NODES}`, `{PROBE_TARGET_LOAD_BALANCER}`, or a \
                      control-plane node such as `master-1`"
                 );
                 ctx.problems.report(Diagnostic::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));

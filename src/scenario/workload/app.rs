@@ -1,10 +1,10 @@
 //! `[app.NAME]`: Deployments, StatefulSets and DaemonSets, and their Services.
 
 use super::app_records::{
-    CONTAINER_PROBE_TABLE, FEATURE_ABSENT_BY_DEFAULT_SOURCE, HPA_TABLE, INGRESS_CONTROLLER_PRESETS,
-    RELEASE_DEFECT_TABLE, SIDECAR_TABLE, VOLUME_TABLE, WORKLOAD_TABLE,
+    BAD_APP_VERSION_TABLE, CONTAINER_PROBE_TABLE, FEATURE_ABSENT_BY_DEFAULT_SOURCE, HPA_TABLE,
+    INGRESS_CONTROLLER_PRESETS, SIDECAR_TABLE, VOLUME_TABLE, WORKLOAD_TABLE,
 };
-use super::network::CNI_PROXY_ADDON_NAME;
+use super::network::KUBE_PROXY_REPLACING_CNI;
 use super::parsed::{ParsedApp, ParsedPdb, ParsedWorkloadNetwork};
 use super::rollout_records::{DAEMON_SET_ROLLOUT_TABLE, DEPLOYMENT_ROLLOUT_TABLE, STATEFUL_SET_ROLLOUT_TABLE};
 use super::service_balancer_records::{GENERIC_LB_PRESET_TABLE, SERVICE_LOAD_BALANCER_PRESETS};
@@ -70,7 +70,7 @@ fn read_hpa(
     item: &Item<'_>,
     cpu_request: u64,
 ) -> (Option<HpaSpec>, Option<(String, InputLocation)>) {
-    if write_if_feature_is_off(ctx, "hpa", item) {
+    if record_if_feature_disabled(ctx, "hpa", item) {
         return (None, None);
     }
     let Some(reader) = item.table_or(DISABLED_WORKLOAD_FEATURE_KEYWORD) else { return (None, None) };
@@ -130,7 +130,7 @@ fn read_workload_table<'a>(
     let pdb = read_pdb(ctx, &header, &reader.optional("pdb"));
     let rollout = read_rollout(ctx, &header, kind, read_pod_owner(&fields), &reader.optional("rollout"));
     let router = read_proxy_settings(ctx, &header, &reader.optional("router"));
-    let flaw = TableValues::read_or_defaults(&RELEASE_DEFECT_TABLE, &reader.optional("flaw"));
+    let flaw = TableValues::read_or_defaults(&BAD_APP_VERSION_TABLE, &reader.optional("flaw"));
     ctx.resolved_toml.write_table(&format!("[{header}.flaw]"), &flaw.to_toml_lines());
     let is_announced = network.read_l2_announcement(ctx, &header);
     let balancer = read_load_balancer(ctx, &header, &fields, is_announced, &reader.optional("load_balancer"));
@@ -204,7 +204,7 @@ fn read_eligible_pools(
 }
 
 fn read_container_probe(ctx: &mut ReadContext<'_>, header: &str, name: &str, item: &Item<'_>) -> Option<ProbeSpec> {
-    if write_if_feature_is_off(ctx, name, item) {
+    if record_if_feature_disabled(ctx, name, item) {
         return None;
     }
     let fields = item.table_or(DISABLED_WORKLOAD_FEATURE_KEYWORD).map_or_else(
@@ -227,7 +227,7 @@ fn read_container_probe(ctx: &mut ReadContext<'_>, header: &str, name: &str, ite
 }
 
 /// Returns whether the workload's `key` is absent or `"none"`. If so, writes `key = "none"` to the resolved scenario.
-fn write_if_feature_is_off(ctx: &mut ReadContext<'_>, key: &str, item: &Item<'_>) -> bool {
+fn record_if_feature_disabled(ctx: &mut ReadContext<'_>, key: &str, item: &Item<'_>) -> bool {
     if item.is_given() && !item.is_keyword(DISABLED_WORKLOAD_FEATURE_KEYWORD) {
         return false;
     }
@@ -242,7 +242,7 @@ fn strip_toml_default_comment(line: &str) -> String {
 }
 
 fn read_pdb(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> Option<ParsedPdb> {
-    if write_if_feature_is_off(ctx, "pdb", item) {
+    if record_if_feature_disabled(ctx, "pdb", item) {
         return None;
     }
     let mut reader = item.table_or(DISABLED_WORKLOAD_FEATURE_KEYWORD)?;
@@ -254,7 +254,7 @@ fn read_pdb(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> Option<
 }
 
 fn read_volume(ctx: &mut ReadContext<'_>, header: &str, kind: WorkloadKind, item: &Item<'_>) -> Option<VolumeSpec> {
-    if write_if_feature_is_off(ctx, "volume", item) {
+    if record_if_feature_disabled(ctx, "volume", item) {
         return None;
     }
     let fields =
@@ -508,8 +508,8 @@ fn build_workload_spec(name: String, fields: &TableValues) -> AppSpec {
         image_pull: values.dist("image_pull"),
         host_port: values.flag("host_port") || values.flag("host_network"),
         host_network: values.flag("host_network"),
-        is_kube_proxy: matches!(values.choice("addon"), "kube-proxy" | CNI_PROXY_ADDON_NAME),
-        is_cni: matches!(values.choice("addon"), "cni" | CNI_PROXY_ADDON_NAME),
+        is_kube_proxy: matches!(values.choice("addon"), "kube-proxy" | KUBE_PROXY_REPLACING_CNI),
+        is_cni: matches!(values.choice("addon"), "cni" | KUBE_PROXY_REPLACING_CNI),
         volume: None,
         local_data: values.flag("local_data"),
         rollout: RolloutSpec::DEFAULT,
@@ -519,14 +519,14 @@ fn build_workload_spec(name: String, fields: &TableValues) -> AppSpec {
         },
         balancer: None,
         latency: values.dist("latency"),
-        concurrency: fields.optional("concurrency", SettingValues::count).map(|count| count as u32),
-        latency_busy: fields.optional("latency_busy", SettingValues::dist),
+        concurrency: fields.get_optional("concurrency", SettingValues::count).map(|count| count as u32),
+        latency_busy: fields.get_optional("latency_busy", SettingValues::dist),
         warm_up: values.span("warm_up"),
         router: None,
         delivered: false,
         flaw: TemplateDefects::NONE,
         hpa: None,
         uses_apis: Vec::new(),
-        restart_at: fields.optional("restart_at", SettingValues::span),
+        restart_at: fields.get_optional("restart_at", SettingValues::span),
     }
 }

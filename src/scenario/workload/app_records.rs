@@ -7,23 +7,23 @@ use crate::config::constructors::{
 };
 use crate::config::quantity::MAX_DURATION;
 use crate::config::{Resource, Setting, SettingKind};
-use crate::scenario::settings::section::{OptionalSetting, PresetCatalog, TableDefinition};
+use crate::scenario::settings::section::{OptionalSetting, PresetCatalog, TomlTableDefinition};
 
 const APPS_V1_API_DEFAULTS_SOURCE: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
 const CORE_V1_API_DEFAULTS_SOURCE: &str = "kubernetes pkg/apis/core/v1/defaults.go";
 
 /// The top-level settings of `[app.NAME]`.
-pub(crate) static WORKLOAD_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(crate) static WORKLOAD_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "app",
     "A workload and its Service.",
     &WORKLOAD_SETTINGS,
     &[APPS_V1_API_DEFAULTS_SOURCE, CORE_V1_API_DEFAULTS_SOURCE],
 ))
-.with_optionals(&[
+.with_optional_keys(&[
     &OPTIONAL_ELIGIBLE_NODE_POOLS,
     &OPTIONAL_POD_REQUEST_CONCURRENCY,
-    &OPTIONAL_LATENCY_WHILE_NODES_ARE_BUSY,
-    &OPTIONAL_ROLLOUT_RESTART_AT,
+    &OPTIONAL_LATENCY_ON_CPU_CONTENTION,
+    &OPTIONAL_ROLLOUT_RESTART_TIME,
 ]);
 static WORKLOAD_SETTINGS: [Setting; 26] = [
     setting(
@@ -251,7 +251,7 @@ static OPTIONAL_POD_REQUEST_CONCURRENCY: OptionalSetting = OptionalSetting::unse
         "Go net/http: one goroutine per connection, with no limit",
     ),
 );
-static OPTIONAL_LATENCY_WHILE_NODES_ARE_BUSY: OptionalSetting = OptionalSetting::unset_by_default(
+static OPTIONAL_LATENCY_ON_CPU_CONTENTION: OptionalSetting = OptionalSetting::unset_by_default(
     "none",
     &dist_setting(
         "latency_busy",
@@ -262,7 +262,7 @@ static OPTIONAL_LATENCY_WHILE_NODES_ARE_BUSY: OptionalSetting = OptionalSetting:
          is set",
     ),
 );
-static OPTIONAL_ROLLOUT_RESTART_AT: OptionalSetting = OptionalSetting::unset_by_default(
+static OPTIONAL_ROLLOUT_RESTART_TIME: OptionalSetting = OptionalSetting::unset_by_default(
     "never",
     &duration_setting(
         "restart_at",
@@ -274,7 +274,7 @@ static OPTIONAL_ROLLOUT_RESTART_AT: OptionalSetting = OptionalSetting::unset_by_
 );
 
 /// The settings of a workload's `readiness`, `liveness` and `startup` probes.
-pub(crate) static CONTAINER_PROBE_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(crate) static CONTAINER_PROBE_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "probe",
     "A readiness, liveness or startup probe that the kubelet runs.",
     &CONTAINER_PROBE_SETTINGS,
@@ -322,7 +322,7 @@ static CONTAINER_PROBE_SETTINGS: [Setting; 5] = [
 pub(crate) const FEATURE_ABSENT_BY_DEFAULT_SOURCE: &str =
     "kubernetes: a workload has this feature only if its manifests define it";
 
-pub(crate) static VOLUME_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(crate) static VOLUME_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "volume",
     "A ReadWriteOnce PersistentVolume: one per pod of a StatefulSet, or one shared by all pods of a Deployment.",
     &VOLUME_SETTINGS,
@@ -350,7 +350,7 @@ static VOLUME_SETTINGS: [Setting; 3] = [
         estimate!("cloud block volumes usually detach in a few seconds, occasionally in 30 s"),
     ),
 ];
-pub(crate) static SIDECAR_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(crate) static SIDECAR_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "sidecar",
     "A sidecar container that the workload's requests pass through, such as a service mesh proxy.",
     &SIDECAR_SETTINGS,
@@ -380,13 +380,13 @@ static SIDECAR_SETTINGS: [Setting; 3] = [
     ),
 ];
 
-pub(crate) static HPA_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(crate) static HPA_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "hpa",
     "A HorizontalPodAutoscaler (HPA) for the workload.",
     &HPA_SETTINGS,
     &[HPA_DEFAULTS_SOURCE, "metrics-server README.md"],
 ))
-.with_optionals(&[&OPTIONAL_HPA_TARGET_RATE, &OPTIONAL_HPA_METRICS_SERVER]);
+.with_optional_keys(&[&OPTIONAL_HPA_TARGET_RATE, &OPTIONAL_HPA_METRICS_SERVER]);
 const HPA_DEFAULTS_SOURCE: &str = "kubernetes pkg/apis/autoscaling/v2/defaults.go";
 static HPA_SETTINGS: [Setting; 4] = [
     count_setting(
@@ -449,13 +449,13 @@ pub(crate) static INGRESS_CONTROLLER_PRESETS: PresetCatalog = PresetCatalog {
     presets: &[&INGRESS_NGINX_PRESET_TABLE, &ENVOY_PRESET_TABLE],
     source: "rollproof's choice: the default ingress controller is ingress-nginx, because it is the most common",
 };
-static INGRESS_NGINX_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static INGRESS_NGINX_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "nginx",
     "The ingress-nginx controller.",
     &NGINX_SETTINGS,
     &[NGINX_FLAGS_SOURCE, NGINX_CONFIGMAP_DOCS_SOURCE, NGINX_LUA_BALANCER_SOURCE],
 ));
-static ENVOY_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static ENVOY_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "envoy",
     "Envoy, with endpoint updates pushed by its control plane.",
     &ENVOY_SETTINGS,
@@ -490,15 +490,15 @@ static ENVOY_SETTINGS: [Setting; 5] = [
 ];
 
 /// The settings of `[app.NAME.flaw]`: defects of a workload's new version.
-pub(crate) static RELEASE_DEFECT_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(crate) static BAD_APP_VERSION_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "flaw",
     "Defects to simulate in each new version (pod template) of the workload.",
-    &RELEASE_DEFECT_SETTINGS,
+    &BAD_APP_VERSION_SETTINGS,
     &[NO_RELEASE_DEFECTS_SOURCE],
 ));
 const NO_RELEASE_DEFECTS_SOURCE: &str =
     "rollproof's choice: a workload's new version has no defects unless the scenario sets them";
-static RELEASE_DEFECT_SETTINGS: [Setting; 3] = [
+static BAD_APP_VERSION_SETTINGS: [Setting; 3] = [
     bool_setting(
         "never_ready",
         "false",

@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 use serde_json::{Value as Json, json};
 
 use super::network_records::{
-    CLIENT_ADDRESS_CACHE_TABLE, DNS_QUERIES_TABLE, L2_ANNOUNCEMENT_PRESETS, LAMEDUCK_PERIOD_TABLE,
+    CLIENT_ADDRESS_CACHE_TABLE, DNS_QUERIES_TABLE, L2_ANNOUNCEMENT_PRESETS, POST_SIGTERM_SERVING_KEYS,
 };
 use super::parsed::{ParsedApp, ParsedWorkloadNetwork};
 use crate::base::Id;
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, Reader, code};
 use crate::scenario::context::ReadContext;
-use crate::scenario::settings::section::{TableDefinition, TableValues, find_name_index_or_report};
+use crate::scenario::settings::section::{TableValues, TomlTableDefinition, find_name_index_or_report};
 use crate::world::ids::{AppId, GroupId};
 use crate::world::spec::{
     ClientAddressing, ClientGroupSpec, ClientPlacement, Connections, DnsCacheRefresh, DnsCacheSettings,
@@ -21,14 +21,14 @@ use crate::world::spec::{
 
 const DNS_ADDON_NAME: &str = "dns";
 /// The value of a workload's `addon` key for a CNI plugin that also replaces kube-proxy.
-pub(super) const CNI_PROXY_ADDON_NAME: &str = "cni-proxy";
+pub(super) const KUBE_PROXY_REPLACING_CNI: &str = "cni-proxy";
 pub(crate) const L2_ANNOUNCEMENT_KEY: &str = "l2_announcement";
 pub(crate) const L2_SPEAKER_KEY: &str = "l2_speaker";
 
 impl<'a> ParsedWorkloadNetwork<'a> {
     /// Reads a workload's networking keys. Call this before any nested table is written to `ctx.resolved_toml`.
     pub(super) fn read(ctx: &mut ReadContext<'_>, reader: &mut Reader<'a>) -> ParsedWorkloadNetwork<'a> {
-        let fields = TableValues::read(&LAMEDUCK_PERIOD_TABLE, reader);
+        let fields = TableValues::read(&POST_SIGTERM_SERVING_KEYS, reader);
         let duration = fields.values.span("lameduck");
         let fails_readiness = fields.values.flag("lameduck_fails_readiness");
         if fields.location_if_set("lameduck").is_some() {
@@ -88,7 +88,7 @@ impl<'a> UnparsedClientDnsKeys<'a> {
     }
 
     /// Parses `dns_queries` and `address_cache`, and reports those that conflict with the other settings of `group`.
-    pub(super) fn parse_addressing(
+    pub(super) fn parse_dns_settings(
         &self,
         ctx: &mut ReadContext<'_>,
         group: &ClientGroupSpec,
@@ -130,7 +130,7 @@ impl<'a> UnparsedClientDnsKeys<'a> {
 /// Reads an optional table that `"none"` turns off.
 fn read_table_unless_none(
     ctx: &mut ReadContext<'_>,
-    section: &'static TableDefinition,
+    section: &'static TomlTableDefinition,
     item: &Item<'_>,
 ) -> Option<TableValues> {
     if !item.is_given() || item.is_keyword("none") {
@@ -152,7 +152,7 @@ pub(crate) fn build_network_spec(
         let id = AppId::from_index(index);
         match app.fields.values.choice("addon") {
             DNS_ADDON_NAME => network.dns_apps.push(id),
-            CNI_PROXY_ADDON_NAME => {
+            KUBE_PROXY_REPLACING_CNI => {
                 network.has_ebpf_proxy = true;
                 check_only_one_kube_proxy_workload(app, apps, problems);
             }

@@ -5,18 +5,18 @@ use crate::config::constructors::{
     bool_setting, define_table, dist_setting, duration_setting, estimate, interval_setting, setting,
 };
 use crate::config::{Setting, SettingKind};
-use crate::scenario::settings::section::{PresetCatalog, TableDefinition};
+use crate::scenario::settings::section::{PresetCatalog, TomlTableDefinition};
 
 const COREDNS_HEALTH_PLUGIN_SOURCE: &str = "coredns plugin/health/README.md";
 
 /// The keys of `[app.NAME]` that delay a process's shutdown after SIGTERM (its lameduck period).
-pub(crate) static LAMEDUCK_PERIOD_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(crate) static POST_SIGTERM_SERVING_KEYS: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "lameduck",
     "A period after SIGTERM in which the process keeps serving.",
-    &LAMEDUCK_SETTINGS,
+    &POST_SIGTERM_SETTINGS,
     &[COREDNS_HEALTH_PLUGIN_SOURCE],
 ));
-static LAMEDUCK_SETTINGS: [Setting; 2] = [
+static POST_SIGTERM_SETTINGS: [Setting; 2] = [
     duration_setting(
         "lameduck",
         "\"0s\"",
@@ -34,7 +34,7 @@ static LAMEDUCK_SETTINGS: [Setting; 2] = [
 
 const CONNTRACK_CLEANUP_SOURCE: &str = "kubernetes pkg/proxy/conntrack/cleanup.go";
 
-pub(crate) static DNS_QUERIES_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(crate) static DNS_QUERIES_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "dns-queries",
     "Makes the requests DNS queries over UDP. A conntrack entry sends all queries from one source port to the same \
      pod, until that pod's endpoint is no longer serving.",
@@ -61,7 +61,7 @@ static DNS_QUERY_SETTINGS: [Setting; 2] = [
 
 const GRPC_DNS_RESOLVER_SOURCE: &str = "grpc-go internal/resolver/dns/dns_resolver.go";
 
-pub(crate) static CLIENT_ADDRESS_CACHE_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(crate) static CLIENT_ADDRESS_CACHE_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "address-cache",
     "Makes the clients connect directly to the pod addresses that DNS returns for a headless Service, and keep \
      them until their next lookup.",
@@ -96,7 +96,7 @@ pub(crate) static L2_ANNOUNCEMENT_PRESETS: PresetCatalog = PresetCatalog {
 const METALLB_SPEAKER_SOURCE: &str = "metallb speaker/layer2_controller.go";
 const CILIUM_DOCS_SOURCE: &str = "cilium Documentation/network/l2-announcements.rst";
 
-static METALLB_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static METALLB_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "metallb",
     "MetalLB in layer 2 mode.",
     &METALLB_SETTINGS,
@@ -113,7 +113,7 @@ static METALLB_SETTINGS: [Setting; 6] = l2_announcement_settings(&L2Announcement
     honors_exclude_label: "true",
 });
 
-static CILIUM_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static CILIUM_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "cilium",
     "Cilium's L2 announcements.",
     &CILIUM_SETTINGS,

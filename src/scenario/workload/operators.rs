@@ -8,7 +8,7 @@ use crate::base::{Collect, DynSort, Id, Span};
 use crate::config::printed::printed_key;
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, Reader, SettingValues, code};
 use crate::scenario::context::{ReadContext, toml_string_literal};
-use crate::scenario::settings::section::{TableDefinition, TableValues, find_name_index_or_report};
+use crate::scenario::settings::section::{TableValues, TomlTableDefinition, find_name_index_or_report};
 use crate::world::ids::{AppId, NodeId, WebhookId};
 use crate::world::spec::{
     self, AppLeadershipSpec, ClusterLayout, Connections, CustomResource, EVICTION_WEBHOOK_SCHEMA, EvictionHook,
@@ -16,9 +16,9 @@ use crate::world::spec::{
     OperatorLayout, OperatorPdbPolicy, PodsSelectedByService, REPLICATION_SETTINGS_SCHEMA, ReplicatedApp, Spec,
 };
 
-pub(crate) static REPLICATION_TABLE: TableDefinition = TableDefinition::new(&REPLICATION_SETTINGS_SCHEMA);
-pub(crate) static APP_OPERATOR_TABLE: TableDefinition = TableDefinition::new(&OPERATOR_SETTINGS_SCHEMA);
-pub(crate) static WEBHOOK_EVICTIONS_TABLE: TableDefinition = TableDefinition::new(&EVICTION_WEBHOOK_SCHEMA);
+pub(crate) static REPLICATION_TABLE: TomlTableDefinition = TomlTableDefinition::new(&REPLICATION_SETTINGS_SCHEMA);
+pub(crate) static APP_OPERATOR_TABLE: TomlTableDefinition = TomlTableDefinition::new(&OPERATOR_SETTINGS_SCHEMA);
+pub(crate) static WEBHOOK_EVICTIONS_TABLE: TomlTableDefinition = TomlTableDefinition::new(&EVICTION_WEBHOOK_SCHEMA);
 
 /// The keys of `replication` that list workloads, each with its description.
 const REPLICATION_LIST_KEYS_AND_HELP: [(&str, &str); 3] = [

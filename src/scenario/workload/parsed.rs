@@ -23,7 +23,7 @@ pub(crate) struct ParsedApp<'a> {
     pub(crate) network: ParsedWorkloadNetwork<'a>,
     pub(crate) role: Option<WorkloadRole>,
     pub(crate) object_name: ObjectName,
-    pub(crate) time_at_risk_limit: Option<RequestLossRiskTimeLimit>,
+    pub(crate) time_at_risk_limit: Option<MaxTimeAtRiskOfRequestLoss>,
     pub(crate) place: InputLocation,
     /// The name of the workload that serves this workload's HPA metrics, and the location of that name.
     pub(super) hpa_metrics_provider: Option<(String, InputLocation)>,
@@ -73,7 +73,7 @@ pub(super) struct ParsedReplication<'a> {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct RequestLossRiskTimeLimit {
+pub(crate) struct MaxTimeAtRiskOfRequestLoss {
     pub(super) max_duration: Span,
     pub(super) place: InputLocation,
 }

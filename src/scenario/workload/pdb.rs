@@ -6,12 +6,12 @@ use crate::config::constructors::{define_table, setting};
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostic, Item, Reader, Setting, SettingKind, code};
 use crate::scenario::context::{ReadContext, toml_string_literal};
-use crate::scenario::settings::section::{TableDefinition, TableValues, find_name_index_or_report};
+use crate::scenario::settings::section::{TableValues, TomlTableDefinition, find_name_index_or_report};
 use crate::world::ids::AppId;
 use crate::world::spec::{PdbRule, PdbSpec, UnhealthyEviction};
 
 /// The settings of a PodDisruptionBudget (`pdb` or `[[budget]]`), except `min_available` and `max_unavailable`.
-pub(crate) static PDB_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(crate) static PDB_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "pdb",
     "A PodDisruptionBudget (PDB). Set either `min_available` or `max_unavailable`.",
     &PDB_SETTINGS,

@@ -2,11 +2,11 @@
 
 use crate::config::constructors::{count_setting, define_table, duration_setting, setting};
 use crate::config::{Setting, SettingKind};
-use crate::scenario::settings::section::TableDefinition;
+use crate::scenario::settings::section::TomlTableDefinition;
 
 const APPS_V1_ROLLOUT_DEFAULTS_SOURCE: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
 
-pub(crate) static DEPLOYMENT_ROLLOUT_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(crate) static DEPLOYMENT_ROLLOUT_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "rollout",
     "How the Deployment replaces its pods.",
     &DEPLOYMENT_ROLLOUT_SETTINGS,
@@ -46,7 +46,7 @@ static DEPLOYMENT_ROLLOUT_SETTINGS: [Setting; 6] = [
     ROLLOUT_IMAGE_SETTING,
 ];
 
-pub(crate) static STATEFUL_SET_ROLLOUT_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(crate) static STATEFUL_SET_ROLLOUT_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "stateful-rollout",
     "How the StatefulSet replaces its pods.",
     &STATEFUL_SET_ROLLOUT_SETTINGS,
@@ -74,7 +74,7 @@ static STATEFUL_SET_ROLLOUT_SETTINGS: [Setting; 5] = [
     ROLLOUT_IMAGE_SETTING,
 ];
 
-pub(crate) static DAEMON_SET_ROLLOUT_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(crate) static DAEMON_SET_ROLLOUT_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "daemon-rollout",
     "How the DaemonSet replaces its pods.",
     &DAEMON_SET_ROLLOUT_SETTINGS,

@@ -9,7 +9,7 @@ use super::service_balancer_settings::{
 use crate::config::Setting;
 use crate::config::constructors::{define_table, estimate};
 use crate::scenario::platform::balancer_records::{ELB_RETRY_DEFAULTS, NLB_RETRY_DEFAULTS, RetryDefaults};
-use crate::scenario::settings::section::{PresetCatalog, TableDefinition};
+use crate::scenario::settings::section::{PresetCatalog, TomlTableDefinition};
 
 /// The presets for `[app.NAME.load_balancer]`.
 pub(crate) static SERVICE_LOAD_BALANCER_PRESETS: PresetCatalog = PresetCatalog {
@@ -34,7 +34,7 @@ pub(crate) static SERVICE_LOAD_BALANCER_PRESETS: PresetCatalog = PresetCatalog {
 const READINESS_GATE_OFF_VALUE_AND_SOURCE: (&str, &str) =
     ("false", "kubernetes: a pod has no readiness gates by default");
 
-static ELB_CLASSIC_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static ELB_CLASSIC_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "elb-classic",
     "An AWS Classic Load Balancer (ELB), as configured by the in-tree cloud provider.",
     &ELB_SETTINGS,
@@ -74,13 +74,13 @@ static ELB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancerDefault
     readiness_gate: READINESS_GATE_OFF_VALUE_AND_SOURCE,
 });
 
-static NLB_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static NLB_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "nlb",
     "An AWS Network Load Balancer (NLB) with nodes as targets, as configured by the in-tree cloud provider.",
     &NLB_SETTINGS,
     &[AWS_IN_TREE_PROVIDER_SOURCE, NLB_PROPAGATION_DELAY_SOURCE],
 ));
-static NLB_LOCAL_POLICY_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static NLB_LOCAL_POLICY_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "nlb-local",
     "An AWS Network Load Balancer (NLB) for a Service with `externalTrafficPolicy: Local`, which has more frequent \
      health checks.",
@@ -89,7 +89,7 @@ static NLB_LOCAL_POLICY_PRESET_TABLE: TableDefinition = TableDefinition::new(&de
 ));
 const NLB_LOCAL_HEALTH_CHECK_SOURCE: &str =
     "kubernetes/cloud-provider-aws pkg/providers/v1/aws.go, buildNLBHealthCheckConfiguration";
-static NLB_IP_TARGETS_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static NLB_IP_TARGETS_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "nlb-ip",
     "An AWS Network Load Balancer (NLB) with pod IPs as targets, as configured by the AWS Load Balancer \
      Controller.",
@@ -149,13 +149,13 @@ static NLB_IP_SETTINGS: [Setting; 17] = nlb_settings(
     "true",
 );
 
-static ALB_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static ALB_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "alb",
     "An AWS Application Load Balancer (ALB) with nodes as targets, for an Ingress of class `alb`.",
     &ALB_SETTINGS,
     &[AWS_LB_CONTROLLER_INGRESS_SOURCE, ALB_PROPAGATION_DELAY_SOURCE],
 ));
-static ALB_IP_TARGETS_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static ALB_IP_TARGETS_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "alb-ip",
     "An AWS Application Load Balancer (ALB) with pod IPs as targets, for an Ingress of class `alb` with target \
      type `ip`.",
@@ -208,13 +208,13 @@ const fn alb_settings(targets_pods: &'static str) -> [Setting; 17] {
 static ALB_SETTINGS: [Setting; 17] = alb_settings("false");
 static ALB_IP_SETTINGS: [Setting; 17] = alb_settings("true");
 
-static GOOGLE_L4_LB_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static GOOGLE_L4_LB_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "google",
     "A Google Cloud passthrough Network Load Balancer, as configured by GKE.",
     &GOOGLE_L4_LB_SETTINGS,
     &[GOOGLE_L4_HEALTH_CHECK_SOURCE],
 ));
-static GOOGLE_L4_LB_LOCAL_POLICY_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static GOOGLE_L4_LB_LOCAL_POLICY_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "google-local",
     "A Google Cloud passthrough Network Load Balancer for a Service with `externalTrafficPolicy: Local`, which \
      has more frequent health checks.",
@@ -273,7 +273,7 @@ const fn google_l4_balancer_settings(
 static GOOGLE_L4_LB_SETTINGS: [Setting; 17] = google_l4_balancer_settings("\"Cluster\"", "\"8s\"", "3");
 static GOOGLE_L4_LB_LOCAL_POLICY_SETTINGS: [Setting; 17] = google_l4_balancer_settings("\"Local\"", "\"3s\"", "2");
 
-static GOOGLE_HTTP_LB_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static GOOGLE_HTTP_LB_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "google-http",
     "The Google Cloud Application Load Balancer that GKE creates for an Ingress, with pod IPs as targets.",
     &GOOGLE_HTTP_LB_SETTINGS,
@@ -321,7 +321,7 @@ static GOOGLE_HTTP_LB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBala
     ),
 });
 
-static AZURE_LB_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+static AZURE_LB_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "azure",
     "An Azure Standard Load Balancer, as configured by AKS.",
     &AZURE_LB_SETTINGS,
@@ -367,7 +367,7 @@ static AZURE_LB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancerDe
 
 /// The defaults for a load balancer of unknown type. It sends requests straight to ready endpoints, so it neither
 /// causes request failures nor masks those that pods cause.
-pub(super) static GENERIC_LB_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(super) static GENERIC_LB_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "generic",
     "A stand-in for a load balancer of an unknown kind. It sends requests straight to the Service's ready \
      endpoints, and neither causes failures nor hides those of the pods.",

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::network::UnparsedClientDnsKeys;
 use super::parsed::ParsedApp;
-use super::traffic_records::{CLIENT_GROUP_TABLE, PERIODIC_RATE_VARIATION_TABLE};
+use super::traffic_records::{CLIENT_GROUP_TABLE, REQUEST_RATE_CYCLE_TABLE};
 use crate::base::{Collect, Id, IdVec, Ratio};
 use crate::config::printed::printed_key;
 use crate::config::quantity::is_label;
@@ -46,7 +46,7 @@ pub(crate) fn read_client_groups(
             let known = ClientGroupReadContext { app: AppId::from_index(index), apps, app_ids_by_name: ids, pools };
             let addressing = UnparsedClientDnsKeys::take_from_client_table(&mut reader);
             let group = read_client_group(ctx, key.name.clone(), reader, &known);
-            let addressing = addressing.parse_addressing(ctx, &group);
+            let addressing = addressing.parse_dns_settings(ctx, &group);
             let id = groups.specs.push(group);
             groups.addressing.extend(addressing.map(|addressing| (id, addressing)));
         }
@@ -90,7 +90,7 @@ fn read_client_group(
         ctx.problems.report(Diagnostic::error(code::VALUE, message, from.place()));
     }
     ctx.resolved_toml.write_lines(&fields.to_toml_lines());
-    let wave = read_periodic_rate_variation(ctx, &wave);
+    let wave = read_request_rate_cycle(ctx, &wave);
     let values = &fields.values;
     ClientGroupSpec {
         name,
@@ -228,13 +228,13 @@ fn read_request_rate_steps(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec<Ra
     steps
 }
 
-fn read_periodic_rate_variation(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Option<Wave> {
+fn read_request_rate_cycle(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Option<Wave> {
     if !item.is_given() || item.is_keyword("none") {
         let comment = if item.is_given() { "" } else { "  # default: rollproof's choice: a constant request rate" };
         ctx.resolved_toml.write_line(&format!("wave = \"none\"{comment}"));
         return None;
     }
-    let fields = TableValues::read_or_defaults(&PERIODIC_RATE_VARIATION_TABLE, item);
+    let fields = TableValues::read_or_defaults(&REQUEST_RATE_CYCLE_TABLE, item);
     let wave = Wave { period: fields.values.span("period"), amplitude: fields.values.ratio("amplitude") };
     let header = item.path().to_owned();
     ctx.resolved_toml.write_table(&format!("[{header}]"), &fields.to_toml_lines());

@@ -4,16 +4,16 @@ use crate::config::constructors::{
     bool_setting, count_setting, define_table, duration_setting, interval_setting, setting,
 };
 use crate::config::{Setting, SettingKind};
-use crate::scenario::settings::section::{OptionalSetting, TableDefinition};
+use crate::scenario::settings::section::{OptionalSetting, TomlTableDefinition};
 
 /// The settings of `[app.NAME.traffic.NAME]`, except `from`, `via`, `steps` and `wave`.
-pub(crate) static CLIENT_GROUP_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(crate) static CLIENT_GROUP_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "traffic",
     "A group of identical clients that send requests to the workload.",
     &CLIENT_GROUP_SETTINGS,
     &[CLIENT_DEFAULTS_SOURCE],
 ))
-.with_optionals(&[&OPTIONAL_RETRY_BUDGET]);
+.with_optional_keys(&[&OPTIONAL_RETRY_BUDGET]);
 const CLIENT_DEFAULTS_SOURCE: &str = "rollproof's choice: clients default to the simplest behaviour";
 static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
     setting(
@@ -113,13 +113,13 @@ static OPTIONAL_RETRY_BUDGET: OptionalSetting = OptionalSetting::unset_by_defaul
 );
 
 /// The settings of a client group's `wave`: a periodic variation of its request rate.
-pub(crate) static PERIODIC_RATE_VARIATION_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(crate) static REQUEST_RATE_CYCLE_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "wave",
     "A periodic variation of the request rate, such as a daily traffic cycle.",
-    &PERIODIC_RATE_VARIATION_SETTINGS,
+    &REQUEST_RATE_CYCLE_SETTINGS,
     &[CLIENT_DEFAULTS_SOURCE],
 ));
-static PERIODIC_RATE_VARIATION_SETTINGS: [Setting; 2] = [
+static REQUEST_RATE_CYCLE_SETTINGS: [Setting; 2] = [
     interval_setting(
         "period",
         "\"24h\"",

@@ -5,12 +5,12 @@ use crate::base::{Collect, Id, IdVec, Span};
 use crate::config::constructors::{define_table, setting};
 use crate::config::{Diagnostic, Item, Reader, Setting, SettingKind, code};
 use crate::scenario::context::{ReadContext, toml_string_literal};
-use crate::scenario::settings::section::{TableDefinition, TableValues, find_name_index_or_report};
+use crate::scenario::settings::section::{TableValues, TomlTableDefinition, find_name_index_or_report};
 use crate::world::ids::{AppId, WebhookId};
 use crate::world::spec::{EvictionHook, WebhookRule, WebhookSpec};
 
 /// The settings of `[[webhook]]`, except `name`, `app`, `rules`, `exempt` and `evictions`.
-pub(crate) static WEBHOOK_TABLE: TableDefinition = TableDefinition::new(&define_table(
+pub(crate) static WEBHOOK_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "webhook",
     "An admission webhook that is served by the pods of a workload.",
     &WEBHOOK_SETTINGS,

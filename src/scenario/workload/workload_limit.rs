@@ -4,28 +4,28 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
 
-use super::parsed::{ParsedApp, RequestLossRiskTimeLimit};
+use super::parsed::{MaxTimeAtRiskOfRequestLoss, ParsedApp};
 use crate::base::{Id, Span};
 use crate::config::{Diagnostic, Diagnostics, Reader, code};
 use crate::scenario::Scenario;
 use crate::scenario::context::ReadContext;
 use crate::world::ids::AppId;
 
-const MAX_EXPOSED_TOML_KEY: &str = "max_exposed";
+const MAX_TIME_AT_RISK_TOML_KEY: &str = "max_exposed";
 
 pub(crate) fn read_request_loss_risk_time_limit(
     ctx: &mut ReadContext<'_>,
     reader: &mut Reader<'_>,
-) -> Option<RequestLossRiskTimeLimit> {
-    let item = reader.optional(MAX_EXPOSED_TOML_KEY);
-    ctx.resolved_toml.write_key_if_set(MAX_EXPOSED_TOML_KEY, &item);
-    Some(RequestLossRiskTimeLimit { max_duration: item.span()?, place: item.place() })
+) -> Option<MaxTimeAtRiskOfRequestLoss> {
+    let item = reader.optional(MAX_TIME_AT_RISK_TOML_KEY);
+    ctx.resolved_toml.write_key_if_set(MAX_TIME_AT_RISK_TOML_KEY, &item);
+    Some(MaxTimeAtRiskOfRequestLoss { max_duration: item.span()?, place: item.place() })
 }
 
 /// Collects each workload's own `max_exposed`: how long it may be at risk of dropping requests. A value below the
 /// scenario-wide `objective_limit` is an error, because it would have no effect: a workload that exceeds its own limit
 /// still passes if it stays within the scenario-wide one.
-pub(crate) fn workload_max_exposed_limits(
+pub(crate) fn workload_time_at_risk_limits(
     apps: &[ParsedApp<'_>],
     objective_limit: Option<Span>,
     problems: &Diagnostics,
@@ -35,11 +35,11 @@ pub(crate) fn workload_max_exposed_limits(
         let Some(limit) = app.time_at_risk_limit else { continue };
         if objective_limit.is_none_or(|objective_limit| objective_limit > limit.max_duration) {
             let message = format!(
-                "`{}.{MAX_EXPOSED_TOML_KEY}` has no effect, because `objective.{MAX_EXPOSED_TOML_KEY}` allows more",
+                "`{}.{MAX_TIME_AT_RISK_TOML_KEY}` has no effect, because `objective.{MAX_TIME_AT_RISK_TOML_KEY}` allows more",
                 app.table_header
             );
             let help = format!(
-                "set `objective.{MAX_EXPOSED_TOML_KEY}` to at most {}, and give other workloads their own",
+                "set `objective.{MAX_TIME_AT_RISK_TOML_KEY}` to at most {}, and give other workloads their own",
                 limit.max_duration
             );
             problems.report(Diagnostic::error(code::VALUE, message, limit.place).help(help));

@@ -38,9 +38,9 @@ const INITIAL_SCALE_UP_BACKOFF: Span = Span::mins(5);
 /// Longest backoff of a node group after failed scale-ups. Source: --max-node-group-backoff-duration.
 const MAX_SCALE_UP_BACKOFF: Span = Span::mins(30);
 /// The autoscaler always keeps working with up to this many unready nodes. Source: --ok-total-unready-count.
-const OK_UNREADY_NODE_COUNT: usize = 3;
+const TOLERATED_UNREADY_NODES: usize = 3;
 /// The autoscaler always keeps working with up to this share of unready nodes. Source: --max-total-unready-percentage.
-const OK_UNREADY_NODE_PERCENT: usize = 45;
+const TOLERATED_UNREADY_PERCENT: usize = 45;
 
 /// An instance that the autoscaler has requested and that is not a Ready node yet.
 #[derive(Clone, Copy, Debug)]
@@ -185,7 +185,7 @@ impl ClusterAutoscaler {
             }
         }
         for request in self.requested_nodes.iter().filter(|request| request.launched_instance(cluster_view).is_none()) {
-            let zone = zone_of_numbered_pool_instance(request.pool, request.slot, cluster_view);
+            let zone = zone_of_pool_position(request.pool, request.slot, cluster_view);
             snapshot.add_upcoming_node(request.pool, zone, cluster_view);
         }
         snapshot
@@ -225,9 +225,9 @@ impl ClusterAutoscaler {
                 if free == 0 {
                     continue;
                 }
-                let slot = self.first_free_pool_slot(pool, &slots, seen);
+                let slot = self.first_free_pool_position(pool, &slots, seen);
                 let mut grown = tried.clone();
-                grown.add_upcoming_node(pool, zone_of_numbered_pool_instance(pool, slot, seen), seen);
+                grown.add_upcoming_node(pool, zone_of_pool_position(pool, slot, seen), seen);
                 if grown.try_place_pod(*app, seen) {
                     (tried, free) = (grown, free - 1);
                     slots.push(slot);
@@ -266,7 +266,7 @@ impl ClusterAutoscaler {
         true
     }
 
-    fn first_free_pool_slot(&self, pool: PoolId, claimed_slots: &[u32], cluster_view: &ReportedState<'_>) -> u32 {
+    fn first_free_pool_position(&self, pool: PoolId, claimed_slots: &[u32], cluster_view: &ReportedState<'_>) -> u32 {
         let taken = |slot: u32| {
             claimed_slots.contains(&slot)
                 || self.requested_nodes.iter().any(|request| request.pool == pool && request.slot == slot)
@@ -433,7 +433,7 @@ impl ClusterAutoscaler {
             all += 1;
             unready += usize::from(object.ready != NodeReady::True);
         }
-        unready > OK_UNREADY_NODE_COUNT && unready * 100 > all * OK_UNREADY_NODE_PERCENT
+        unready > TOLERATED_UNREADY_NODES && unready * 100 > all * TOLERATED_UNREADY_PERCENT
     }
 
     fn scan(&mut self, turn: &mut ActorTurn<'_, '_>) {
@@ -503,7 +503,7 @@ fn least_waste_score(pool: PoolId, new_node_count: usize, pods: &[AppId], cluste
     share(asked.cpu, |app| app.cpu) + share(asked.memory, |app| app.memory)
 }
 
-fn zone_of_numbered_pool_instance(pool: PoolId, slot: u32, cluster_view: &ReportedState<'_>) -> ZoneId {
+fn zone_of_pool_position(pool: PoolId, slot: u32, cluster_view: &ReportedState<'_>) -> ZoneId {
     cluster_view.store().layout().zone_for_node_group_index(cluster_view.spec, Some(pool), slot)
 }
 

@@ -329,7 +329,7 @@ impl NodeRepairController {
         let (now, seen) = (turn.now(), turn.seen);
         let watched = self.auto_repairable_nodes(seen).collect_vec();
         for node in watched {
-            let slot = pool_and_slot(node, seen);
+            let slot = pool_and_position(node, seen);
             if seen.node(node).is_some_and(|object| object.ready == NodeReady::True) {
                 self.slots_awaiting_replacement.retain(|other| *other != slot);
             }
@@ -395,7 +395,7 @@ impl NodeRepairController {
                 RepairAction::Reboot => Command::Reboot(node),
                 RepairAction::Reimage => Command::Reimage(node),
                 RepairAction::Replace => {
-                    self.slots_awaiting_replacement.push(pool_and_slot(node, turn.seen));
+                    self.slots_awaiting_replacement.push(pool_and_position(node, turn.seen));
                     Command::Terminate(node)
                 }
             };
@@ -429,7 +429,7 @@ impl NodeRepairController {
 }
 
 /// Returns an instance's node pool and its position in that pool, which its replacement inherits.
-fn pool_and_slot(node: NodeId, cluster_view: &ReportedState<'_>) -> (Option<PoolId>, u32) {
+fn pool_and_position(node: NodeId, cluster_view: &ReportedState<'_>) -> (Option<PoolId>, u32) {
     let machine = cluster_view.instance(node);
     (machine.pool, machine.slot)
 }

@@ -124,12 +124,12 @@ impl KopsValidationCache {
         };
         let in_group = |node: &NodeId| cluster_view.instance(*node).running && !cluster_view.instance(*node).detached;
         let unfit = node.filter(in_group).and_then(|node| node_validation_failure(cluster_view, node));
-        unfit.or_else(|| self.first_failure_memoized(cluster_view, scope))
+        unfit.or_else(|| self.find_failure_using_cache(cluster_view, scope))
     }
 
     /// Returns the same result as [`first_validation_failure`], but reuses the checks of cloud instances while the
     /// cluster is unchanged.
-    pub(crate) fn first_failure_memoized(
+    pub(crate) fn find_failure_using_cache(
         &mut self,
         cluster_view: &ReportedState<'_>,
         scope: ValidatedInstanceGroups,

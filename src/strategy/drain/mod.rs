@@ -241,7 +241,7 @@ impl Drain {
             return false;
         };
         let Some(order) = turn
-            .id_if_only_response_is_pdb_denial()
+            .sole_pdb_denied_request_id()
             .filter(|order| cache.pending_command_ids.is_some_and(|(_, last)| *order < last))
         else {
             return false;

@@ -104,7 +104,7 @@ fn a_drain_handles_a_change_between_two_polls_at_the_next_poll() {
 
 #[test]
 fn a_pod_with_two_pdbs_fails_to_evict_while_other_evictions_continue() {
-    let mut spec = Harness::with_two_pdbs(cluster_spec(1, 1));
+    let mut spec = Harness::add_second_pdb(cluster_spec(1, 1));
     // Start at Kubernetes 1.27, because before 1.19 the eviction of a Pending pod also had to respect its PDBs.
     spec.control_plane.from = crate::base::Version::new(1, 27, 0);
     let mut harness = drain_harness_for(spec, None);

@@ -288,7 +288,7 @@ pub(super) fn count_unready_nodes(
 
 /// Picks the zero-based position in the node group for a new instance. Positions map to zones round-robin. Returns the
 /// lowest one in the zone of `reference_slot` that no running instance holds and that is not in `claimed_slots`.
-pub(super) fn free_slot_in_same_zone(
+pub(super) fn free_position_in_same_zone(
     group: UpgradeGroup,
     reference_slot: u32,
     claimed_slots: &[u32],

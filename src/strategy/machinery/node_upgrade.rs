@@ -3,7 +3,7 @@
 mod wakeups;
 
 use super::arrival::{BootProgress, InstanceRef, NodeSlot, UpgradeGroup};
-use super::condition::{HealthCheckScope, free_slot_in_same_zone, launched_instance_count};
+use super::condition::{HealthCheckScope, free_position_in_same_zone, launched_instance_count};
 use super::draining::DrainInProgress;
 use super::health_check::RunningHealthCheck;
 use super::plan::{Drain, ErrorAction, ErrorClass, Gate, OnError, Stage, Step, Transition};
@@ -352,7 +352,7 @@ impl NodeUpgrade {
             return;
         }
         let slot_in_zone = turn.seen.node_group_slot_in_same_zone(self.node);
-        let slot = free_slot_in_same_zone(ctx.group, slot_in_zone, ctx.claimed_slots, turn.seen);
+        let slot = free_position_in_same_zone(ctx.group, slot_in_zone, ctx.claimed_slots, turn.seen);
         let (place, order) = match ctx.group {
             UpgradeGroup::Workers(pool) => {
                 ctx.claimed_slots.push(slot);

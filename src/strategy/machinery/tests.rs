@@ -19,7 +19,7 @@ fn harness_with_settings(strategy_name: &str, settings: &str, control_plane_node
 }
 
 /// Returns the hours since the start of the simulation, rounded down, of the log lines that start with `prefix`.
-fn hours_logged(harness: &Harness, prefix: &str) -> Vec<u64> {
+fn hours_of_log_lines(harness: &Harness, prefix: &str) -> Vec<u64> {
     harness.times_logged(prefix).iter().map(|at| at.since(Time::ZERO).as_nanos() / Span::mins(60).as_nanos()).collect()
 }
 
@@ -108,10 +108,10 @@ fn a_closed_maintenance_window_launches_nothing_but_started_blue_green_continues
     let window = "maintenance_window_start = \"2h\"\nmaintenance_window_duration = \"4m\"";
     let mut surge = harness_with_settings("gke-surge", window, 1, 2);
     surge.run_until(time_at_hours(80));
-    assert_eq!(hours_logged(&surge, "order grow"), [2, 26], "one node is upgraded per day");
+    assert_eq!(hours_of_log_lines(&surge, "order grow"), [2, 26], "one node is upgraded per day");
     let mut blue = harness_with_settings("gke-blue-green", window, 1, 2);
     blue.run_until(time_at_hours(80));
-    assert_eq!(hours_logged(&blue, "order retire"), [3, 3], "the upgrade and soak fit in one window");
+    assert_eq!(hours_of_log_lines(&blue, "order retire"), [3, 3], "the upgrade and soak fit in one window");
 }
 
 #[test]
@@ -129,7 +129,7 @@ fn an_expired_kured_lock_lets_the_next_node_reboot_while_the_first_is_down() {
 fn kured_reboots_nodes_only_within_the_daily_window() {
     let mut harness = harness_with_settings("kured", "start_time = \"22h\"\nend_time = \"2h\"", 1, 2);
     harness.run_until(time_at_hours(72));
-    let at: Vec<u64> = hours_logged(&harness, "order cordon").iter().map(|hours| hours % 24).collect();
+    let at: Vec<u64> = hours_of_log_lines(&harness, "order cordon").iter().map(|hours| hours % 24).collect();
     assert_eq!(at.len(), 3);
     assert!(at.iter().all(|hour| *hour >= 22 || *hour < 2), "{at:?}");
 }
@@ -305,7 +305,7 @@ fn with_two_pdbs_on_a_pod_every_tool_ends_or_reports_why_it_waits() {
     for name in
         ["kubeadm", "cluster-api", "gke-surge", "eks-managed", "aks-rolling", "karpenter-drift", "openshift-mco"]
     {
-        let mut harness = Harness::new(Harness::with_two_pdbs(cluster_spec(1, 2)), build_strategy(name, ""));
+        let mut harness = Harness::new(Harness::add_second_pdb(cluster_spec(1, 2)), build_strategy(name, ""));
         harness.add_ready_pods(&["workers-1", "workers-2"]);
         harness.run_until(time_at_hours(9));
         assert!(harness.outcome.is_some() || !harness.actor_output.blocked.is_empty(), "{name}");

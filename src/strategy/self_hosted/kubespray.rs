@@ -42,7 +42,7 @@ static KUBESPRAY_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     ],
 };
 
-const PRE_UPGRADE_VARS_SOURCE: &str = "kubespray roles/upgrade/pre-upgrade/defaults/main.yml";
+const KUBESPRAY_PRE_UPGRADE_SOURCE: &str = "kubespray roles/upgrade/pre-upgrade/defaults/main.yml";
 
 static KUBESPRAY_SETTINGS: [Setting; 13] = [
     START,
@@ -59,21 +59,21 @@ static KUBESPRAY_SETTINGS: [Setting; 13] = [
         SettingKind::Bool,
         "true",
         "Whether nodes are drained before they are upgraded. If false, they are only cordoned.",
-        PRE_UPGRADE_VARS_SOURCE,
+        KUBESPRAY_PRE_UPGRADE_SOURCE,
     ),
     setting(
         "drain_grace_period",
         SPAN,
         "\"300s\"",
         "Termination grace period given to evicted pods, overriding their own.",
-        PRE_UPGRADE_VARS_SOURCE,
+        KUBESPRAY_PRE_UPGRADE_SOURCE,
     ),
     setting(
         "drain_timeout",
         SPAN,
         "\"360s\"",
         "Maximum duration of one attempt to drain a node.",
-        PRE_UPGRADE_VARS_SOURCE,
+        KUBESPRAY_PRE_UPGRADE_SOURCE,
     ),
     count(
         "drain_retries",
@@ -81,28 +81,28 @@ static KUBESPRAY_SETTINGS: [Setting; 13] = [
         "3",
         "attempts",
         "Number of times a failed drain is retried.",
-        PRE_UPGRADE_VARS_SOURCE,
+        KUBESPRAY_PRE_UPGRADE_SOURCE,
     ),
     setting(
         "drain_retry_delay",
         SPAN,
         "\"10s\"",
         "Time to wait between attempts to drain a node (drain_retry_delay_seconds).",
-        PRE_UPGRADE_VARS_SOURCE,
+        KUBESPRAY_PRE_UPGRADE_SOURCE,
     ),
     setting(
         "drain_fallback_enabled",
         SettingKind::Bool,
         "false",
         "Whether pods that remain after the last drain attempt are deleted, bypassing PodDisruptionBudgets.",
-        PRE_UPGRADE_VARS_SOURCE,
+        KUBESPRAY_PRE_UPGRADE_SOURCE,
     ),
     setting(
         "upgrade_node_uncordon_after_drain_failure",
         SettingKind::Bool,
         "true",
         "Whether a node is uncordoned after its last drain attempt fails.",
-        PRE_UPGRADE_VARS_SOURCE,
+        KUBESPRAY_PRE_UPGRADE_SOURCE,
     ),
     setting(
         "upgrade_node_fail_if_drain_fails",
@@ -110,14 +110,14 @@ static KUBESPRAY_SETTINGS: [Setting; 13] = [
         "true",
         "Whether the playbook stops when a node cannot be drained. If false, the node is upgraded with its pods \
          still running.",
-        PRE_UPGRADE_VARS_SOURCE,
+        KUBESPRAY_PRE_UPGRADE_SOURCE,
     ),
     setting(
         "upgrade_node_pause",
         SPAN,
         "\"0s\"",
         "Time to wait before upgrading each node (upgrade_node_pause_seconds).",
-        PRE_UPGRADE_VARS_SOURCE,
+        KUBESPRAY_PRE_UPGRADE_SOURCE,
     ),
     setting(
         "install",

@@ -46,7 +46,7 @@ static UPGRADE_CONTROLLER_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
 };
 
 const K3S_EXAMPLE_PLAN_SOURCE: &str = "rancher/system-upgrade-controller examples/k3s-upgrade.yaml";
-const UPGRADE_PLAN_WINDOW_SPEC_SOURCE: &str =
+const K3S_UPGRADE_WINDOW_SPEC_SOURCE: &str =
     "rancher/system-upgrade-controller pkg/apis/upgrade.cattle.io/v1/types.go, TimeWindowSpec";
 const UPGRADE_CONTROLLER_MANIFEST_SOURCE: &str =
     "rancher/system-upgrade-controller manifests/system-upgrade-controller.yaml";
@@ -107,8 +107,8 @@ static UPGRADE_CONTROLLER_SETTINGS: [Setting; 13] = [
          no deadline.",
         UPGRADE_CONTROLLER_MANIFEST_SOURCE,
     ),
-    window_opens("window_start", UPGRADE_PLAN_WINDOW_SPEC_SOURCE),
-    window_lasts("window_duration", UPGRADE_PLAN_WINDOW_SPEC_SOURCE),
+    window_opens("window_start", K3S_UPGRADE_WINDOW_SPEC_SOURCE),
+    window_lasts("window_duration", K3S_UPGRADE_WINDOW_SPEC_SOURCE),
     setting(
         "install",
         SPAN,

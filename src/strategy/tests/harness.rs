@@ -305,7 +305,7 @@ impl Harness {
         let mut orders = Orders::default();
         self.wake_conditions = self.actor.act(&seen, &answers, &mut orders);
         for (unit, phase, begins) in &orders.phases {
-            let name = self.timeline_unit_name(*unit);
+            let name = self.node_or_group_name(*unit);
             self.append_log_line(format!("{} {} {name}", if *begins { "begin" } else { "end  " }, phase.name()));
         }
         for remark in &orders.remarks {
@@ -528,7 +528,7 @@ impl Harness {
     fn append_log_line(&mut self, text: String) {
         self.log.push((self.now, text));
     }
-    fn timeline_unit_name(&self, unit: UpgradeUnit) -> String {
+    fn node_or_group_name(&self, unit: UpgradeUnit) -> String {
         match unit {
             UpgradeUnit::Node(node) => self.instances[node].label.clone(),
             UpgradeUnit::Pool(pool) => self.spec.pools[pool].name.clone(),
@@ -614,7 +614,7 @@ impl Harness {
         self.log.iter().map(|(at, line)| format!("{:>12} {line}\n", at.to_string())).collect()
     }
     /// Adds a second PodDisruptionBudget that selects the workload `web`.
-    pub(crate) fn with_two_pdbs(mut spec: Spec) -> Spec {
+    pub(crate) fn add_second_pdb(mut spec: Spec) -> Spec {
         let mut second = spec.budgets[0].clone();
         second.name = "web-too".to_owned();
         second.rule = crate::world::spec::PdbRule::MinAvailable(IntOrPercent::Int(1));

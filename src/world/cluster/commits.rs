@@ -25,7 +25,7 @@ impl World {
         }
         let result = self.commit_to_store(&change);
         if result.is_ok() {
-            self.notify_kubelet_of_foreign_status(request, &change);
+            self.notify_kubelet_of_status_overwrite(request, &change);
         }
         self.api.applied(request, result, &mut ctx!(self));
     }
@@ -33,7 +33,7 @@ impl World {
     /// Notifies a kubelet when another client marks its pod unready or its node Unknown. A kubelet's watch normally
     /// skips status updates, since it writes them itself. But the node lifecycle controller's queued writes can arrive
     /// after the kubelet has recovered.
-    fn notify_kubelet_of_foreign_status(&mut self, request: RequestId, change: &Change) {
+    fn notify_kubelet_of_status_overwrite(&mut self, request: RequestId, change: &Change) {
         let (node, pod) = match *change {
             Change::PodStatus { pod, ready: false, .. } => (self.store.pods().now(pod).node, Some(pod)),
             Change::NodeStatus { node, ready: NodeReady::Unknown } => (Some(node), None),

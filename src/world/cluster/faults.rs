@@ -83,7 +83,7 @@ impl World {
 
     /// Connects all load-balanced API clients to one API server.
     pub(crate) fn pin_clients_to_api_server(&mut self, server_id: MasterId) {
-        self.api.move_balanced_clients_to_server(server_id, &mut ctx!(self));
+        self.api.move_all_lb_clients_to_server(server_id, &mut ctx!(self));
         self.flush_notices_and_requests();
     }
 

@@ -13,7 +13,7 @@ use crate::world::store::{Component, LeaseObject, Revision};
 /// Some injected faults have no effect until an event triggers them, such as a hanging boot until the next boot. This
 /// identifies the latest such boot, process start or leader change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum LatentFaultTrigger {
+enum DormantFaultTrigger {
     /// An instance's stable name and boot count. The name is used because ids can differ between runs.
     Boot((Name, u32)),
     /// How many times an etcd member has started. Corrupt data is detected only at a start.
@@ -64,18 +64,18 @@ impl World {
 
     /// Identifies the latest event that could have triggered a waiting fault, such as a boot for a fault that makes
     /// boots hang. `repair` undoes the fault. `None` if the fault has already taken effect or needs no trigger.
-    fn last_dormant_fault_trigger(&self, repair: Disturbance) -> Option<LatentFaultTrigger> {
+    fn last_dormant_fault_trigger(&self, repair: Disturbance) -> Option<DormantFaultTrigger> {
         match repair {
             Disturbance::Cloud(CloudDisturbance::MendBoot(node)) | Disturbance::MendBoot(node) => {
-                self.cloud.instance_name_and_boot_number(node).map(LatentFaultTrigger::Boot)
+                self.cloud.instance_name_and_boot_number(node).map(DormantFaultTrigger::Boot)
             }
             Disturbance::Etcd(EtcdDisturbance::CorruptMember { master, .. })
             | Disturbance::CorruptMember { master, .. } => {
-                self.etcd.process_start_count_unless_corrupt(master).map(LatentFaultTrigger::Start)
+                self.etcd.process_start_count_unless_corrupt(master).map(DormantFaultTrigger::Start)
             }
             Disturbance::ClockPace { .. } => {
                 let leases = [Component::ControllerManager, Component::Scheduler].map(|led| self.store.lease(led));
-                Some(LatentFaultTrigger::Leases(leases))
+                Some(DormantFaultTrigger::Leases(leases))
             }
             // Assume that every other fault takes effect at once. If that is wrong, the only cost is extra simulation
             // time.

@@ -23,7 +23,7 @@ impl World {
             for pod in own.iter().filter(|pod| unbound.get(pod).is_some_and(|(_, initial)| !initial.is_pending)) {
                 pending.extend(self.schedule_initial_pod(*pod).err().map(|why| (*pod, why)));
             }
-            for index in self.initial_pod_ordinals_or_nodes(app).into_iter().skip(own.len()) {
+            for index in self.ordinal_or_node_of_each_initial_pod(app).into_iter().skip(own.len()) {
                 if !self.may_create_pod(app) {
                     break;
                 }
@@ -144,7 +144,7 @@ impl World {
     }
 
     /// One entry for each initial pod: its ordinal in a StatefulSet, its node in a DaemonSet, otherwise `None`.
-    fn initial_pod_ordinals_or_nodes(&self, app: AppId) -> Vec<Option<u32>> {
+    fn ordinal_or_node_of_each_initial_pod(&self, app: AppId) -> Vec<Option<u32>> {
         let workload = &self.spec.apps[app];
         match workload.kind {
             WorkloadKind::Deployment => vec![None; workload.replicas as usize],

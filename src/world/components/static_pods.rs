@@ -132,8 +132,11 @@ impl StaticPods {
         manifest.replacement_count += 1;
         let event = StaticPodEvent { master, process, turn: ManifestSwapStep::Stops, swap: manifest.replacement_count };
         let hears = ctx.spec.timings.pod_worker;
-        let after =
-            hears.sample(&mut ctx.draw(Purpose::PodWorker, random_stream_name(master, process), u64::from(event.swap)));
+        let after = hears.sample(&mut ctx.draw(
+            Purpose::PodWorker,
+            static_pod_rng_name(master, process),
+            u64::from(event.swap),
+        ));
         ctx.after(after, Event::StaticPod(event));
     }
 
@@ -159,7 +162,7 @@ impl StaticPods {
                 ctx.after(PLEG_RELIST_PERIOD, Event::StaticPod(StaticPodEvent { turn, ..event }));
             }
             ManifestSwapStep::Looks(_) => {
-                let mut draw = ctx.draw(Purpose::ContainerStart, random_stream_name(master, process), u64::from(swap));
+                let mut draw = ctx.draw(Purpose::ContainerStart, static_pod_rng_name(master, process), u64::from(swap));
                 let (sandbox, start) = (ctx.spec.timings.sandbox, ctx.spec.timings.container_start);
                 let after = sandbox.sample(&mut draw) + start.sample(&mut draw);
                 ctx.after(after, Event::StaticPod(StaticPodEvent { turn: ManifestSwapStep::Starts, ..event }));
@@ -169,6 +172,6 @@ impl StaticPods {
     }
 }
 
-fn random_stream_name(replica: MasterId, process: ControlPlaneProcess) -> Name {
+fn static_pod_rng_name(replica: MasterId, process: ControlPlaneProcess) -> Name {
     Name::new("static-pod").part(u64::from(replica.0)).part(process as u64)
 }

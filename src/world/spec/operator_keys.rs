@@ -7,10 +7,9 @@ use crate::config::{CatalogEntry, Setting, SettingKind};
 
 pub(crate) const MAX_DATA_COPIES_OR_VOLUMES: u64 = 1000;
 
-const COPY_COUNT_SETTING_KIND: SettingKind = SettingKind::Count { min: 0, max: MAX_DATA_COPIES_OR_VOLUMES };
+const DATA_COPY_COUNT_SETTING_KIND: SettingKind = SettingKind::Count { min: 0, max: MAX_DATA_COPIES_OR_VOLUMES };
 const DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: MAX_DURATION };
-const OFF_BY_DEFAULT_SETTING_SOURCE: &str =
-    "rollproof's choice: a mechanism is simulated only if the scenario asks for it";
+const OFF_BY_DEFAULT_RATIONALE: &str = "rollproof's choice: a mechanism is simulated only if the scenario asks for it";
 const LONGHORN_SETTINGS_SOURCE: &str = "longhorn-manager types/setting.go";
 const STRIMZI_DRAIN_CLEANER_CITATION: &str = "strimzi drain-cleaner ValidatingWebhook.java";
 
@@ -20,7 +19,7 @@ const fn off_by_default_setting(
     default: &'static str,
     about: &'static str,
 ) -> Setting {
-    Setting { key, about, kind, default, unit: "", source: OFF_BY_DEFAULT_SETTING_SOURCE }
+    Setting { key, about, kind, default, unit: "", source: OFF_BY_DEFAULT_RATIONALE }
 }
 
 /// The allowed keys of `[app.NAME.replication]` in a scenario's TOML file, except for those that name workloads.
@@ -39,7 +38,7 @@ pub(crate) static REPLICATION_SETTINGS_SCHEMA: CatalogEntry = CatalogEntry {
             unit: "members",
             ..off_by_default_setting(
                 "copies",
-                COPY_COUNT_SETTING_KIND,
+                DATA_COPY_COUNT_SETTING_KIND,
                 "0",
                 "How many members hold each piece of data; 0 means all of them.",
             )
@@ -48,7 +47,7 @@ pub(crate) static REPLICATION_SETTINGS_SCHEMA: CatalogEntry = CatalogEntry {
             unit: "copies",
             ..off_by_default_setting(
                 "min_in_sync",
-                COPY_COUNT_SETTING_KIND,
+                DATA_COPY_COUNT_SETTING_KIND,
                 "0",
                 "How many copies must be in sync to accept a write; 0 means no limit.",
             )
@@ -125,7 +124,7 @@ pub(crate) static REPLICATION_SETTINGS_SCHEMA: CatalogEntry = CatalogEntry {
             unit: "volumes",
             ..off_by_default_setting(
                 "volumes",
-                COPY_COUNT_SETTING_KIND,
+                DATA_COPY_COUNT_SETTING_KIND,
                 "0",
                 "For a DaemonSet, how many volumes its nodes store; 0 means one per node.",
             )

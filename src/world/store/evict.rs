@@ -142,7 +142,7 @@ mod tests {
         (store, pod)
     }
 
-    fn behaviour_of_minor(minor: u16) -> Behaviour {
+    fn kube_behaviour_for_minor(minor: u16) -> Behaviour {
         Behaviour::of(Version::new(1, minor, 0))
     }
 
@@ -177,9 +177,9 @@ mod tests {
     #[test]
     fn always_allow_lets_an_unready_pod_be_evicted_from_1_27() {
         let (mut store, pod) = store_with_pdbs(&[UnhealthyEviction::AlwaysAllow], 0, false);
-        store.evicts_as(&behaviour_of_minor(26));
+        store.evicts_as(&kube_behaviour_for_minor(26));
         assert_eq!(evict(&mut store, pod), Err(ApiError::TooManyRequests));
-        store.evicts_as(&behaviour_of_minor(27));
+        store.evicts_as(&kube_behaviour_for_minor(27));
         assert_eq!(evict(&mut store, pod), Ok(()));
     }
 
@@ -188,7 +188,7 @@ mod tests {
     #[test]
     fn evicting_a_terminating_pod_bypasses_pdbs() {
         let (mut store, pod) = store_with_pdbs(&[UnhealthyEviction::IfHealthyBudget], 1, true);
-        store.evicts_as(&behaviour_of_minor(20));
+        store.evicts_as(&kube_behaviour_for_minor(20));
         assert_eq!(evict(&mut store, pod), Ok(()));
         assert_eq!(evict(&mut store, pod), Ok(()), "a repeated eviction succeeds with an exhausted PDB");
     }
@@ -199,7 +199,7 @@ mod tests {
         for (minor, answer) in [(19, Err(ApiError::TooManyRequests)), (20, Ok(()))] {
             let (mut store, pod) = store_with_pdbs(&[UnhealthyEviction::IfHealthyBudget], 0, false);
             store.pdbs.change(BudgetId(0), Revision(9), |status| status.healthy = 1);
-            store.evicts_as(&behaviour_of_minor(minor));
+            store.evicts_as(&kube_behaviour_for_minor(minor));
             assert_eq!(evict(&mut store, pod), answer, "1.{minor}");
         }
     }

@@ -45,7 +45,7 @@ struct OldObjectVersion<T> {
 
 /// Number of old versions kept per object kind. A watcher that lags further must relist, as with the API server's
 /// bounded watch cache (kube-apiserver `cacher.go`).
-pub(super) const MAX_RETAINED_OLD_VERSIONS: usize = 16_384;
+pub(super) const MAX_OLD_OBJECT_VERSIONS: usize = 16_384;
 
 impl<I: Id, T: Clone> VersionedObjects<I, T> {
     /// Creates an empty collection.
@@ -64,14 +64,14 @@ impl<I: Id, T: Clone> VersionedObjects<I, T> {
     pub fn change(&mut self, id: I, at: Revision, change: impl FnOnce(&mut T)) {
         let slot = &mut self.current[id];
         if slot.written_revision < revision_as_u32(at) {
-            if self.undo_log.len() == MAX_RETAINED_OLD_VERSIONS {
+            if self.undo_log.len() == MAX_OLD_OBJECT_VERSIONS {
                 self.undo_log.pop_front();
                 self.dropped_undo_entries += 1;
             }
             let position = self.dropped_undo_entries + self.undo_log.len() as u32;
             push_to_bounded_queue(
                 &mut self.undo_log,
-                MAX_RETAINED_OLD_VERSIONS,
+                MAX_OLD_OBJECT_VERSIONS,
                 OldObjectVersion {
                     value: slot.value.clone(),
                     written_revision: slot.written_revision,

@@ -10,7 +10,7 @@ use crate::world::ids::{NodeId, PodId};
 
 /// Number of change log entries kept. It must not exceed the number of old object versions kept, so that a watcher that
 /// can resume can also read every version it missed.
-const MAX_CHANGE_LOG_ENTRIES: usize = super::history::MAX_RETAINED_OLD_VERSIONS;
+const MAX_CHANGE_LOG_ENTRIES: usize = super::history::MAX_OLD_OBJECT_VERSIONS;
 
 /// A bounded log of the objects that each store revision modified, oldest first.
 #[derive(Clone, Debug, Default)]

@@ -349,7 +349,7 @@ mod tests {
     #[test]
     fn a_write_larger_than_the_change_log_still_reports_modified_objects() {
         let mut store = Store::new(&small_spec());
-        for _ in 0..=history::MAX_RETAINED_OLD_VERSIONS {
+        for _ in 0..=history::MAX_OLD_OBJECT_VERSIONS {
             store.apply(&Change::CreatePod { set: SetId(0) }, Time::ZERO).unwrap();
         }
         let (before, pods) = (store.revision(), store.pods().ids().map(|pod| (pod, Endpoint::Ready)).collect());

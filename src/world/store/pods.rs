@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 
-use super::history::{MAX_RETAINED_OLD_VERSIONS, NO_OLDER_OBJECT_VERSION, Revision, revision_as_u32};
+use super::history::{MAX_OLD_OBJECT_VERSIONS, NO_OLDER_OBJECT_VERSION, Revision, revision_as_u32};
 use super::objects::{Endpoint, Phase, PodObject};
 use crate::base::vec_growth::push_to_bounded_queue;
 use crate::base::{IdSet, IdVec, Name, SlotPool, Span, Time};
@@ -185,7 +185,7 @@ impl Pods {
     fn save_undo_entry(&mut self, pod: PodId, revision: Revision) -> Option<u32> {
         let index = self.slot_index(pod)?;
         if self.slots[index].written_revision < revision_as_u32(revision) {
-            if self.undo_log.len() == MAX_RETAINED_OLD_VERSIONS {
+            if self.undo_log.len() == MAX_OLD_OBJECT_VERSIONS {
                 self.drop_oldest_undo_entry();
                 // Dropping the oldest undo entry may have freed this very pod's state, so check again that it exists.
                 self.slot_index(pod)?;
@@ -195,7 +195,7 @@ impl Pods {
             let slot = &mut self.slots[index];
             push_to_bounded_queue(
                 &mut self.undo_log,
-                MAX_RETAINED_OLD_VERSIONS,
+                MAX_OLD_OBJECT_VERSIONS,
                 UndoEntry { pod, removed_pod: slot.deletion_state.is_removed(), slot: *slot, deletion: leaving },
             );
             (slot.written_revision, slot.previous_index) = (revision_as_u32(revision), position);
@@ -230,7 +230,7 @@ impl Pods {
     pub fn now(&self, pod: PodId) -> PodObject {
         match self.slot_index(pod) {
             Some(index) => self.build_pod_object(pod, &self.slots[index], self.deletion_request(index)),
-            None => self.freed_pod_object(pod),
+            None => self.rebuild_removed_pod(pod),
         }
     }
     /// The revision that last changed a pod or its endpoint. `None` if the pod was removed so long ago that its state
@@ -245,7 +245,7 @@ impl Pods {
     /// A pod's state as of revision `cursor`, or `None` if the pod did not exist yet.
     #[inline(always)]
     pub fn at(&self, pod: PodId, cursor: Revision) -> Option<PodObject> {
-        let Some(index) = self.slot_index(pod) else { return Some(self.freed_pod_object(pod)) };
+        let Some(index) = self.slot_index(pod) else { return Some(self.rebuild_removed_pod(pod)) };
         let (slot, leaving) = match &self.slots[index] {
             slot if slot.written_revision <= revision_as_u32(cursor) => (slot, self.deletion_request(index)),
             _ => self.undo_entry_at(index, cursor).map(|old| (&old.slot, old.deletion))?,
@@ -340,7 +340,7 @@ impl Pods {
 
     /// Reconstructs a removed pod whose full state is no longer stored. Its timestamps are unknown and set to zero.
     #[cold]
-    fn freed_pod_object(&self, pod: PodId) -> PodObject {
+    fn rebuild_removed_pod(&self, pod: PodId) -> PodObject {
         let PodIdentity { set, ordinal, slot_or_node: PodStateLocation(index) } = self.identities[pod];
         let node = index & !POD_STATE_FREED_BIT;
         PodObject {
@@ -418,7 +418,7 @@ mod tests {
                 pods.update_pod(there, Revision(revision), |pod| pod.ready = !pod.ready);
             }
         };
-        write(&mut pods, MAX_RETAINED_OLD_VERSIONS - 2);
+        write(&mut pods, MAX_OLD_OBJECT_VERSIONS - 2);
         assert!(pods.at(gone, Revision(4)).is_some_and(|pod| !pod.gone), "the old revision is still readable");
         write(&mut pods, 2);
         assert_eq!(create(&mut pods, 9_000_000), PodId(3));
@@ -465,14 +465,14 @@ mod tests {
         #[test]
         fn watchers_read_past_pod_states_and_see_freed_pods_as_removed(seed: u64) {
             let (mut pods, mut told) = (empty_pod_storage(), Vec::new());
-            let last = 2 * MAX_RETAINED_OLD_VERSIONS as u64;
+            let last = 2 * MAX_OLD_OBJECT_VERSIONS as u64;
             for at in 1..=last {
                 apply_random_write(&mut pods, &mut told, at, crate::base::name::mix(seed ^ at));
             }
             proptest::prop_assert!(pods.slots.len() < told.len(), "pod slots are reused");
             for (index, history) in told.iter().enumerate() {
                 let pod = PodId(index as u32);
-                for cursor in [last, last - 10, last - 1_000, last - MAX_RETAINED_OLD_VERSIONS as u64 / 2] {
+                for cursor in [last, last - 10, last - 1_000, last - MAX_OLD_OBJECT_VERSIONS as u64 / 2] {
                     let known = history.iter().rev().find(|(since, ..)| *since <= cursor);
                     let given_up = pods.since(pod).is_none();
                     match known {

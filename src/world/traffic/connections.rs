@@ -109,13 +109,13 @@ impl ConnectionPool {
     pub(super) fn open_count(&self) -> u64 {
         self.open.iter().map(|open| open.count).sum()
     }
-    pub(super) fn empty_slots(&self) -> u64 {
+    pub(super) fn missing_count(&self) -> u64 {
         self.size.saturating_sub(self.open_count())
     }
     pub(super) fn new_connection_fraction(&self) -> f64 {
         match &self.busy_distribution {
             Some(busy) => 1.0 - busy.fraction_on_most_recent_connections(self.open_count()),
-            None if self.size > 0 => self.empty_slots() as f64 / self.size as f64,
+            None if self.size > 0 => self.missing_count() as f64 / self.size as f64,
             None => 1.0,
         }
     }
@@ -156,7 +156,7 @@ impl ConnectionPool {
     pub(super) fn is_full_and_healthy(&self, backends: &Backends) -> bool {
         let complete = match &self.busy_distribution {
             Some(busy) => busy.new_connection_fraction(self.open_count()) <= 0.0,
-            None => self.empty_slots() == 0,
+            None => self.missing_count() == 0,
         };
         complete && self.open.iter().all(|open| open.health(backends) == ConnectionHealth::Live)
     }
@@ -180,7 +180,7 @@ impl ConnectionPool {
                 self.open_connections_as_most_recent(filled, connect_odds, backends, draw);
             }
             Some(_) => {}
-            None => self.open_connections(self.empty_slots(), connect_odds, backends, draw),
+            None => self.open_connections(self.missing_count(), connect_odds, backends, draw),
         }
     }
 
@@ -193,7 +193,7 @@ impl ConnectionPool {
         draw: &mut Draw,
     ) -> ConnectionPoolLosses {
         if let Some(busy) = self.busy_distribution.clone() {
-            return self.send_requests_on_mru_pool(requests, connect_odds, backends, idempotent, &busy, draw);
+            return self.send_requests_on_unbounded_pool(requests, connect_odds, backends, idempotent, &busy, draw);
         }
         let RequestCount { sent, expected: mean } = requests;
         let mut losses = ConnectionPoolLosses::default();
@@ -201,7 +201,7 @@ impl ConnectionPool {
         let (mut left, mut slots) = (sent, self.size);
         let per_slot = if self.size == 0 { 0.0 } else { mean / self.size as f64 };
         let stays_open = connect_odds.connection_stays_open_chance(backends);
-        let empty = self.empty_slots();
+        let empty = self.missing_count();
         let kinds: Vec<(Option<usize>, u64)> = (0..self.open.len())
             .filter(|i| self.open[*i].health(backends) != ConnectionHealth::Live)
             .map(|i| (Some(i), self.open[i].count))
@@ -296,7 +296,7 @@ impl ConnectionPool {
                 ConnectionHealth::Unresponsive | ConnectionHealth::Reset => share,
             }
         };
-        self.open.iter().map(of).sum::<f64>() + connect_failure_chance * self.empty_slots() as f64 / self.size as f64
+        self.open.iter().map(of).sum::<f64>() + connect_failure_chance * self.missing_count() as f64 / self.size as f64
     }
 
     /// Sends the first of `requests` over the unhealthy connection at index `connection_index` and closes that

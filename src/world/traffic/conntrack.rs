@@ -26,8 +26,8 @@ const MIN_SOURCE_PORT_CYCLE_SECS: f64 = 7.5;
 
 /// Maximum number of time ranges over which one client's stale conntrack entries are stored. Beyond it, neighbouring
 /// ranges are merged, which bounds the cost of a pod that stays unreachable for long.
-const MAX_CONNTRACK_BATCHES: usize = 128;
-const MAX_PODS_IN_CONNTRACK_BATCHES: usize = 8_192;
+const MAX_CONNTRACK_TIME_RANGES: usize = 128;
+const MAX_STALE_CONNTRACK_POD_RECORDS: usize = 8_192;
 
 /// The conntrack entries that one client's black-holed connection attempts have left on its node.
 #[derive(Clone, Debug, Default)]
@@ -75,10 +75,10 @@ impl StaleConntrack {
                     pod_fractions: Arc::clone(pod_fractions),
                     port_cycle_secs: source_port_cycle_secs(rate),
                 });
-                while self.batches.len() > MAX_CONNTRACK_BATCHES
-                    || self.pod_entry_count() > MAX_PODS_IN_CONNTRACK_BATCHES && self.batches.len() > 1
+                while self.batches.len() > MAX_CONNTRACK_TIME_RANGES
+                    || self.pod_entry_count() > MAX_STALE_CONNTRACK_POD_RECORDS && self.batches.len() > 1
                 {
-                    self.merge_nearest_batches();
+                    self.merge_closest_time_ranges();
                 }
             }
         }
@@ -110,7 +110,7 @@ impl StaleConntrack {
         self.batches.iter().map(|batch| batch.pod_fractions.len()).sum()
     }
     /// Merges the two neighbouring time ranges of conntrack entries that together are shortest.
-    fn merge_nearest_batches(&mut self) {
+    fn merge_closest_time_ranges(&mut self) {
         let lasts =
             |index: &usize| self.batches[index + 1].to.max(self.batches[*index].to).since(self.batches[*index].from);
         let Some(index) = (0..self.batches.len().saturating_sub(1)).min_by_key(lasts) else { return };
@@ -264,7 +264,7 @@ mod tests {
     use super::*;
 
     /// Records `rate` connection attempts per second during `secs`, of which `fraction` go to one black-holed pod.
-    fn record(stale: &mut StaleConntrack, secs: std::ops::Range<u64>, rate: f64, fraction: f64) {
+    fn add_attempts(stale: &mut StaleConntrack, secs: std::ops::Range<u64>, rate: f64, fraction: f64) {
         stale.record_attempts(at_secs(secs.start), at_secs(secs.end), rate, &[(PodId(3), fraction)].into());
     }
 
@@ -275,7 +275,7 @@ mod tests {
     #[test]
     fn conntrack_entries_live_two_minutes_after_the_attempt() {
         let mut stale = StaleConntrack::default();
-        record(&mut stale, 0..38, 10_000.0, 1.0 / 300.0);
+        add_attempts(&mut stale, 0..38, 10_000.0, 1.0 / 300.0);
         let hit_fraction = |from, to| {
             stale
                 .misrouted_fraction_by_pod(at_secs(from), at_secs(to))
@@ -296,7 +296,7 @@ mod tests {
     fn a_stale_entry_is_hit_only_after_the_client_cycles_through_its_source_ports() {
         let mut stale = StaleConntrack::default();
         // The client reuses a source port after 3137 connections, or 31.4 s. Every third connection goes unanswered.
-        record(&mut stale, 0..10, 100.0, 1.0 / 3.0);
+        add_attempts(&mut stale, 0..10, 100.0, 1.0 / 3.0);
         let share = |from, to| {
             stale.misrouted_fraction_by_pod(at_secs(from), at_secs(to)).first().map_or(0.0, |(_, share)| *share)
         };
@@ -305,20 +305,20 @@ mod tests {
         assert_eq!(stale.next_misrouting_start_or_end(at_secs(20)).map(|at| at.secs_f64().round()), Some(31.0));
         assert_eq!(stale.next_misrouting_start_or_end(at_secs(35)).map(|at| at.secs_f64().round()), Some(41.0));
         let mut seldom = StaleConntrack::default();
-        record(&mut seldom, 0..10, 20.0, 0.5);
+        add_attempts(&mut seldom, 0..10, 20.0, 0.5);
         // Cycling through all source ports takes 157 s, longer than a conntrack entry lives, so no entry is hit.
         assert!(seldom.misrouted_fraction_by_pod(at_secs(10), at_secs(130)).is_empty());
         assert_eq!(seldom.next_misrouting_start_or_end(at_secs(10)), None);
     }
 
     #[test]
-    fn a_long_changing_black_hole_keeps_the_conntrack_batch_count_bounded() {
+    fn stale_conntrack_storage_stays_bounded_during_a_long_black_hole() {
         let mut stale = StaleConntrack::default();
         for second in 0..1000 {
             let part = if second % 2 == 0 { 0.01 } else { 0.03 };
-            record(&mut stale, second..second + 1, 100.0, part);
+            add_attempts(&mut stale, second..second + 1, 100.0, part);
         }
-        assert!(stale.batches.len() <= MAX_CONNTRACK_BATCHES);
+        assert!(stale.batches.len() <= MAX_CONNTRACK_TIME_RANGES);
         let into_holes = |batch: &ConntrackEntryBatch| {
             batch.total_attempts() * batch.pod_fractions.iter().map(|(_, part)| part).sum::<f64>()
         };
@@ -330,7 +330,7 @@ mod tests {
     fn stale_entries_start_or_stop_misrouting_at_most_32_times_at_any_rate() {
         for all in [20.0, 50.0, 100.0, 400.0, 500.0, 3_000.0, 1e6] {
             let mut stale = StaleConntrack::default();
-            record(&mut stale, 0..1, all, 1.0 / 3.0);
+            add_attempts(&mut stale, 0..1, all, 1.0 / 3.0);
             let (mut now, mut turns) = (at_secs(0), 0);
             while let Some(next) = stale.next_misrouting_start_or_end(now) {
                 (now, turns) = (next, turns + 1);

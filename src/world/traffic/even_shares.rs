@@ -22,7 +22,7 @@ use crate::world::store::Revision;
 
 /// A client with at least this many equally weighted endpoints stores one request fraction for all of them. With fewer,
 /// storing a fraction per pod is cheaper, mainly in memory.
-const MIN_ENDPOINTS_FOR_EVEN_SPLIT: usize = 1000;
+const MIN_ENDPOINTS_FOR_COMPACT_WEIGHTS: usize = 1000;
 
 impl InFlightRequestBatch {
     /// Returns the fraction of this interval's requests that went to or through the pod.
@@ -40,10 +40,10 @@ impl InFlightRequestBatch {
     }
 }
 
-/// Whether the client has at least `MIN_ENDPOINTS_FOR_EVEN_SPLIT` endpoints, all healthy and evenly weighted.
+/// Whether the client has at least `MIN_ENDPOINTS_FOR_COMPACT_WEIGHTS` endpoints, all healthy and evenly weighted.
 fn has_many_equal_weight_endpoints(client: &Client, app: AppId, routing: &RoutingTables) -> bool {
     let ClientLocation::Node(node) = client.location else { return false };
-    client.connect_outcomes.successes.len() >= MIN_ENDPOINTS_FOR_EVEN_SPLIT
+    client.connect_outcomes.successes.len() >= MIN_ENDPOINTS_FOR_COMPACT_WEIGHTS
         && client.connect_outcomes.failures.is_empty()
         && client.stale_conntrack.is_empty()
         && routing.node_endpoint_view(node, app).is_some_and(EndpointView::spreads_connections_evenly)
@@ -104,7 +104,7 @@ impl ClientGroup {
     /// Applies a node's kube-proxy sync without recomputing every pod's share of requests. This works only while
     /// thousands of healthy pods get equal shares. Returns `false` otherwise, and the caller must then recompute the
     /// group's connection outcomes.
-    pub(super) fn sync_equal_pod_fractions_with_proxy(
+    pub(super) fn try_apply_proxy_sync_incrementally(
         &mut self,
         node: NodeId,
         from: Revision,
@@ -130,7 +130,7 @@ impl ClientGroup {
                 return false;
             }
         }
-        let has_enough = endpoint_set.count >= MIN_ENDPOINTS_FOR_EVEN_SPLIT;
+        let has_enough = endpoint_set.count >= MIN_ENDPOINTS_FOR_COMPACT_WEIGHTS;
         if has_enough {
             self.recompute_equal_pod_fractions();
         }
@@ -139,7 +139,7 @@ impl ClientGroup {
 
     /// Whether the clients store one equal request share for all their pods, and can still do so after `pod` changed.
     /// They cannot if `pod` is an endpoint that no longer accepts connections.
-    pub(super) fn pod_fractions_stay_equal(&self, pod: PodId, backends: &Backends) -> bool {
+    pub(super) fn traffic_stays_evenly_spread(&self, pod: PodId, backends: &Backends) -> bool {
         let serves = |(client, endpoint_set): (&Client, &EndpointSet)| {
             !endpoint_set.contains(pod)
                 || backends.connect_response(client.location.node(), pod) == ConnectResponse::Accept
@@ -149,7 +149,7 @@ impl ClientGroup {
 
     /// Goes back from storing one equal request share for all pods to storing a share for each pod. Returns `false` if
     /// shares were already stored per pod.
-    pub(super) fn use_per_pod_traffic_split(&mut self) -> bool {
+    pub(super) fn switch_to_per_pod_fractions(&mut self) -> bool {
         if self.endpoint_sets.is_empty() {
             return false;
         }

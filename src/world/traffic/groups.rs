@@ -20,7 +20,7 @@ use super::mode::{RequestMode, request_simulation_mode};
 use super::outcome_totals::ClientOutcomeTotals;
 use super::proxy_tier::ProxyInFrontOfBackend;
 use super::request_shares::RequestDistribution;
-use super::request_table::SingleRequests;
+use super::request_table::PendingRequestTable;
 use super::routing_tables::RoutingTables;
 use super::service_time::ServiceTimes;
 use super::target_classes::ForwardingClassSnapshot;
@@ -85,7 +85,7 @@ pub(super) struct ClientGroup {
     pub(super) time_at_risk: RequestLossWindows,
     /// Start of the current total outage, in which every request fails.
     outage_start: Option<Time>,
-    pub(super) single_requests: SingleRequests,
+    pub(super) single_requests: PendingRequestTable,
     /// State for clients that send DNS queries or cache pod addresses. `None` if they open TCP connections to a Service
     /// address.
     pub(super) addressing: Option<Box<ClientAddressingState>>,
@@ -130,7 +130,7 @@ impl ClientGroup {
                 .map(|contended| [false, true].map(|warm| time(warm).for_cpu_contention(contended).timeout_fraction())),
             time_at_risk: RequestLossWindows::default(),
             outage_start: None,
-            single_requests: SingleRequests::default(),
+            single_requests: PendingRequestTable::default(),
             addressing: addressing.map(|addressing| Box::new(ClientAddressingState::new(*addressing))),
             dns_or_conntrack_timer: Timer::default(),
         };
@@ -162,7 +162,7 @@ impl ClientGroup {
     ) {
         // If one equal request share was stored for all pods, going back to a share per pod requires recomputing all
         // clients, not only one node's.
-        let changed_node = if self.use_per_pod_traffic_split() { None } else { changed_node };
+        let changed_node = if self.switch_to_per_pod_fractions() { None } else { changed_node };
         match changed_node {
             Some(node) => self.add_or_remove_client_on_node(node, backends, routing, ledger, ctx),
             None => self.add_and_remove_clients(backends, routing, ledger, ctx),

@@ -169,7 +169,7 @@ impl ClientGroup {
     ) {
         let Some(pod) = self.first_serving_pod() else { return };
         let part = |past: &InFlightRequestBatch| (1.0 / past.client_count as f64).min(1.0);
-        let interrupted = self.take_in_flight_count(self.select_in_flight(pod, &part, backends, ctx), ctx);
+        let interrupted = self.remove_and_count_in_flight(self.select_in_flight(pod, &part, backends, ctx), ctx);
         ledger.ok -= interrupted;
         ledger.abandoned += interrupted;
         let gone = self.single_requests.drop_requests_of_client(location);
@@ -199,7 +199,7 @@ impl ClientGroup {
                 }
                 RequestDistribution::Even(_) => past.request_fraction_at_pod(pod, &periods),
             };
-            let in_flight = self.take_in_flight_count(self.select_in_flight(pod, &part, backends, ctx), ctx);
+            let in_flight = self.remove_and_count_in_flight(self.select_in_flight(pod, &part, backends, ctx), ctx);
             ledger.ok -= in_flight;
             ledger.in_flight += in_flight;
         }
@@ -236,7 +236,7 @@ impl ClientGroup {
     }
 
     /// Removes the selected requests that are in transit or being processed, and returns their number.
-    fn take_in_flight_count(&mut self, selection: InFlightSelection<'_>, ctx: &Ctx<'_>) -> u64 {
+    fn remove_and_count_in_flight(&mut self, selection: InFlightSelection<'_>, ctx: &Ctx<'_>) -> u64 {
         let stages = [RequestStage::InTransit, RequestStage::Processing].into_iter();
         stages.flat_map(|stage| self.take_in_flight_requests(stage, selection, ctx)).map(|batch| batch.count).sum()
     }

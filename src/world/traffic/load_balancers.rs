@@ -43,7 +43,7 @@ impl Traffic {
             self.groups[id].cut_lb_target_connections(target, &self.backends, &mut self.ledgers[id], ctx);
         }
         if let LbTarget::Node(node) = target {
-            self.mark_target_interrupted(app, node, ctx.now);
+            self.mark_lb_requests_interrupted(app, node, ctx.now);
         }
         self.recompute_connect_outcomes(&groups, ctx);
     }
@@ -71,7 +71,7 @@ impl Traffic {
 
     /// Recomputes how a load balancer target node forwards connections, after its kube-proxy rules changed. Returns
     /// whether that changed. Call `count_requests_until_now` first and `recompute_connect_outcomes` afterwards.
-    pub(super) fn reclassify_node_target(&mut self, node: NodeId, app: AppId, ctx: &Ctx<'_>) -> bool {
+    pub(super) fn update_lb_node_forwarding(&mut self, node: NodeId, app: AppId, ctx: &Ctx<'_>) -> bool {
         let Some(before) = self.forwarding_class_of(node, app) else { return false };
         self.assign_forwarding_class(node, app, ctx);
         self.forwarding_class_of(node, app) != Some(before)
@@ -79,10 +79,10 @@ impl Traffic {
 
     /// After a node's power or network link changed, updates how it forwards traffic for each load balancer that
     /// targets it. `was_up` says whether the node carried requests until now.
-    pub(super) fn reclassify_lb_node_after_host_change(&mut self, node: NodeId, was_up: bool, ctx: &Ctx<'_>) {
+    pub(super) fn update_forwarding_after_host_change(&mut self, node: NodeId, was_up: bool, ctx: &Ctx<'_>) {
         for app in self.backends.load_balanced_workloads() {
             if was_up {
-                self.mark_target_interrupted(app, node, ctx.now);
+                self.mark_lb_requests_interrupted(app, node, ctx.now);
             }
             if self.forwarding_class_of(node, app).is_some() {
                 // A node that loses power forgets which client groups use its kube-proxy rules, so subscribe them
@@ -107,11 +107,11 @@ impl Traffic {
         let policy = ctx.spec.apps[app].balancer.as_ref().map_or(ExternalPolicy::Cluster, |spec| spec.policy);
         let forwarding = node_forwarding(node, app, policy, &self.routing_tables, &self.backends);
         if let Some(classes) = self.backends.balancer_targets_mut(app) {
-            classes.classify_node_target(node, forwarding, ctx.now);
+            classes.set_lb_node_forwarding(node, forwarding, ctx.now);
         }
     }
 
-    fn mark_target_interrupted(&mut self, app: AppId, node: NodeId, now: Time) {
+    fn mark_lb_requests_interrupted(&mut self, app: AppId, node: NodeId, now: Time) {
         if let Some(classes) = self.backends.balancer_targets_mut(app) {
             classes.mark_requests_interrupted(node, now);
         }
@@ -182,7 +182,7 @@ impl LbTargetRequestFilter {
 
     pub(super) fn request_fraction_via_target(&self, interval: &InFlightRequestBatch) -> f64 {
         self.pod_fractions_via_lb_target(&interval.shares, interval.requests.from)
-            .map(|share| share.fraction / f64::from(count_lb_targets_carrying(share, interval)))
+            .map(|share| share.fraction / f64::from(count_lb_targets_used(share, interval)))
             .sum()
     }
 
@@ -195,7 +195,7 @@ impl LbTargetRequestFilter {
             if !self.requests_pass_through_lb_target(share, class) {
                 return Some(*share);
             }
-            let targets = f64::from(count_lb_targets_carrying(share, interval));
+            let targets = f64::from(count_lb_targets_used(share, interval));
             (targets > 1.0)
                 .then(|| PodRequestFraction { fraction: share.fraction - share.fraction / targets, ..*share })
         };
@@ -211,7 +211,7 @@ impl LbTargetRequestFilter {
 }
 
 /// Returns how many load balancer targets carried the requests to one pod (`share`) in the batch `interval`.
-fn count_lb_targets_carrying(share: &PodRequestFraction, interval: &InFlightRequestBatch) -> u32 {
+fn count_lb_targets_used(share: &PodRequestFraction, interval: &InFlightRequestBatch) -> u32 {
     match share.via {
         LbEntryTarget::Direct | LbEntryTarget::Node(_) => 1,
         LbEntryTarget::Class(id) => {

@@ -291,7 +291,7 @@ impl Traffic {
         let groups: Vec<GroupId> = self.groups.ids().filter(runs_in_pool).collect();
         self.count_requests_until_now(&groups, ctx);
         self.backends.set_node_identity(node, name, pool);
-        self.recompute_connect_odds_for_node(Some(node), &groups, ctx);
+        self.recompute_connect_outcomes_on_node(Some(node), &groups, ctx);
     }
 
     /// Returns the request totals of each group of clients, up to the last change that affected it. Latency and the
@@ -372,26 +372,26 @@ impl Traffic {
             let mut draw = ctx.draw(Purpose::ProxySync, self.backends.node_name(node).part(1), to.0);
             ctx.after(NAT_COMMIT_DELAY.sample(&mut draw), Event::Traffic(TrafficEvent::Forwards { node }));
         }
-        changes.apps.retain(|app| self.reclassify_node_target(node, *app, ctx));
+        changes.apps.retain(|app| self.update_lb_node_forwarding(node, *app, ctx));
         let (routing, backends, reclassified) = (&self.routing_tables, &self.backends, &changes.apps);
         changes.groups.retain(|id| {
             let group = &mut self.groups[*id];
             let is_unaffected = group.depends_only_on_endpoints(ctx)
-                && routing.last_sync_kept_backend_pods(node, group.app)
+                && routing.backends_unchanged_by_last_sync(node, group.app)
                 || group.depends_only_on_lb_forwarding(ctx) && !reclassified.contains(&group.app);
             from == Revision(0)
-                || !is_unaffected && !group.sync_equal_pod_fractions_with_proxy(node, from, to, routing, backends, ctx)
+                || !is_unaffected && !group.try_apply_proxy_sync_incrementally(node, from, to, routing, backends, ctx)
         });
-        self.recompute_connect_odds_for_node(Some(node), &changes.groups, ctx);
+        self.recompute_connect_outcomes_on_node(Some(node), &changes.groups, ctx);
     }
     fn on_nat_table_committed(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let ProxyRuleChanges { apps, groups, .. } = self.routing_tables.changes_awaiting_nat_commit(node);
         self.count_requests_before_node_change(Some(node), &groups, ctx);
         self.routing_tables.commit_nat_table(node);
         for app in apps {
-            self.reclassify_node_target(node, app, ctx);
+            self.update_lb_node_forwarding(node, app, ctx);
         }
-        self.recompute_connect_odds_for_node(Some(node), &groups, ctx);
+        self.recompute_connect_outcomes_on_node(Some(node), &groups, ctx);
     }
     /// Reports that nodes which share one physical machine compete for its CPUs until `until`, which slows requests.
     pub fn processors_work(&mut self, until: Time, ctx: &mut Ctx<'_>) {
@@ -491,9 +491,14 @@ impl Traffic {
         }
     }
     fn recompute_connect_outcomes(&mut self, groups: &[GroupId], ctx: &mut Ctx<'_>) {
-        self.recompute_connect_odds_for_node(None, groups, ctx);
+        self.recompute_connect_outcomes_on_node(None, groups, ctx);
     }
-    fn recompute_connect_odds_for_node(&mut self, changed_node: Option<NodeId>, groups: &[GroupId], ctx: &mut Ctx<'_>) {
+    fn recompute_connect_outcomes_on_node(
+        &mut self,
+        changed_node: Option<NodeId>,
+        groups: &[GroupId],
+        ctx: &mut Ctx<'_>,
+    ) {
         for id in groups.iter().copied() {
             let (group, ledger) = (&mut self.groups[id], &mut self.ledgers[id]);
             group.refresh_clients_and_outcomes(changed_node, &self.backends, &mut self.routing_tables, ledger, ctx);

@@ -44,7 +44,7 @@ impl ConnectionPool {
         })
     }
 
-    pub(super) fn send_requests_on_mru_pool(
+    pub(super) fn send_requests_on_unbounded_pool(
         &mut self,
         requests: RequestCount,
         connect_odds: &ConnectOutcomes,

@@ -21,7 +21,7 @@ const MAX_CONNECTION_DRAIN_TIME: Span = Span::mins(60);
 /// The longest time that a draining process sends `Connection: close` to clients with unbounded connection pools. Those
 /// keep spare connections idle for minutes, and a server closes idle connections instead of waiting for them.
 /// Source: rollproof's measurement of a Go server that sent `Connection: close` for 2 s and lost no request.
-const UNBOUNDED_POOL_DRAIN_TIME: Span = Span::secs(2);
+const UNBOUNDED_CONN_POOL_DRAIN_TIME: Span = Span::secs(2);
 
 impl Traffic {
     /// Applies `interruption` to the pod's connections, then moves its process and IP address to the new state.
@@ -55,7 +55,7 @@ impl Traffic {
             self.leave_connections_half_open(pod);
         }
         for id in groups {
-            if !self.groups[id].pod_fractions_stay_equal(pod, &self.backends) {
+            if !self.groups[id].traffic_stays_evenly_spread(pod, &self.backends) {
                 self.recompute_connect_outcomes(&[id], ctx);
             }
         }
@@ -219,7 +219,7 @@ impl Traffic {
             OnSigterm::CloseIdle => self.close_listener(pod, Interruption::CloseListener, ctx),
             OnSigterm::Drain => {
                 let is_last_used = |group: &ClientGroup| ctx.spec.groups[group.id].connections == Connections::LastUsed;
-                let last_used = self.sample_drain_time(pod, is_last_used, ctx).min(UNBOUNDED_POOL_DRAIN_TIME);
+                let last_used = self.sample_drain_time(pod, is_last_used, ctx).min(UNBOUNDED_CONN_POOL_DRAIN_TIME);
                 let wait = self.sample_drain_time(pod, |group| !is_last_used(group), ctx).max(last_used);
                 let announce = Some(Interruption::AnnounceClose);
                 self.transition_pod_process(pod, ProcessStage::Draining, Serving::Leaving, announce, ctx);
@@ -249,7 +249,7 @@ impl Traffic {
             let time = ServiceTimes::new(app, process.is_at_full_speed(), timeout)
                 .for_cpu_contention(self.backends.cpus_contended)
                 .slowed_by(profile.slowdown_factor);
-            wait = wait.max(time.time_to_last_response(rate, draw.unit()));
+            wait = wait.max(time.sample_last_response_delay(rate, draw.unit()));
         }
         self.transition_pod_process(pod, ProcessStage::Closing, Serving::Closing, Some(interruption), ctx);
         if streams == 0 {
@@ -270,7 +270,7 @@ impl Traffic {
             let time = group.first_serving_pod().map(|pod| {
                 group.end_to_end_latencies(pod, &self.backends, ctx).for_cpu_contention(self.backends.cpus_contended)
             });
-            time.map_or(Span::ZERO, |time| time.time_to_last_response(group.request_rate_to(pod), draw.unit()))
+            time.map_or(Span::ZERO, |time| time.sample_last_response_delay(group.request_rate_to(pod), draw.unit()))
         });
         let last = last.max().unwrap_or(Span::ZERO);
         (passing, last)
@@ -363,7 +363,7 @@ impl Traffic {
                 ctx.notify(Notice::Serves(pod, Serving::Silent));
             }
         }
-        self.reclassify_lb_node_after_host_change(node, before.powered && before.linked, ctx);
+        self.update_forwarding_after_host_change(node, before.powered && before.linked, ctx);
         self.recompute_connect_outcomes(&concerned, ctx);
         self.update_cluster_dns(ctx);
     }

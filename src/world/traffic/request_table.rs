@@ -10,7 +10,7 @@ use crate::world::tables::targets::LbTarget;
 
 /// A client group's individually simulated requests that are in flight or waiting for a retry.
 #[derive(Clone, Debug, Default)]
-pub(super) struct SingleRequests {
+pub(super) struct PendingRequestTable {
     slots: Vec<RequestSlot>,
     free_slots: Vec<u32>,
     /// Total requests sent. Each request's sequence number seeds its random samples.
@@ -61,7 +61,7 @@ impl SingleRequest {
     }
 }
 
-impl SingleRequests {
+impl PendingRequestTable {
     pub(super) fn insert(&mut self, request: SingleRequest) -> (u32, u32) {
         let index = self.free_slots.pop().unwrap_or_else(|| {
             self.slots.push(RequestSlot { generation: 0, request: None });

@@ -371,7 +371,7 @@ impl RoutingTables {
         gains_first
     }
     /// Whether the node's new connections to the workload go to the same pods as before the last kube-proxy sync.
-    pub(super) fn last_sync_kept_backend_pods(&self, node: NodeId, app: AppId) -> bool {
+    pub(super) fn backends_unchanged_by_last_sync(&self, node: NodeId, app: AppId) -> bool {
         self.tracked_proxy_rules(node, app).is_some_and(|kept| kept.last_sync_kept_destinations)
     }
     /// Returns the workloads, and their client groups, for which the node's kube-proxy has committed the iptables

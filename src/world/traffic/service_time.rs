@@ -82,7 +82,7 @@ impl ServiceTime {
     }
     /// Samples the time until the last in-flight request completes, at `rate` requests per second. `uniform` is a
     /// sample in [0, 1). The time's CDF at x is exp(-rate * E[max(S - x, 0)]), where S is the service time.
-    pub(super) fn time_to_last_response(self, rate: f64, uniform: f64) -> Span {
+    pub(super) fn sample_last_response_delay(self, rate: f64, uniform: f64) -> Span {
         let open = |x: Span| rate * self.mean_secs_in_flight_between(x, self.timeout);
         let wanted = -libm::log(uniform.max(f64::MIN_POSITIVE));
         if open(Span::ZERO) <= wanted {
@@ -297,7 +297,7 @@ mod tests {
     #[test]
     fn the_last_response_comes_later_with_more_requests_in_flight() {
         let time = ServiceTime::new(SAMPLE_LATENCY_DISTRIBUTIONS[2], true, Span::secs(1));
-        let at = |rate| time.time_to_last_response(rate, 0.5);
+        let at = |rate| time.sample_last_response_delay(rate, 0.5);
         assert_eq!(at(0.0), Span::ZERO);
         assert!(at(1_000.0) < at(100_000.0) && at(100_000.0) < time.max_time_in_flight());
     }

@@ -35,7 +35,7 @@ struct RequestRoute {
     pod: PodId,
 }
 
-/// Identifies an unfinished request by its client group, its index in that group's `SingleRequests`, and a counter that
+/// Identifies an unfinished request by its client group, its index in that group's `PendingRequestTable`, and a counter that
 /// tells it apart from later requests that reuse the index.
 pub(super) type SingleRequestId = (GroupId, u32, u32);
 
@@ -115,7 +115,7 @@ impl ClientGroup {
         let connects = self.connects_per_client_per_sec(ctx);
         let client = &mut self.clients[index];
         let outcomes = client
-            .connect_outcomes_between(ctx.now, ctx.now + CONNTRACK_AVERAGING_WINDOW, backends)
+            .connect_outcomes_between(ctx.now, ctx.now + CONNTRACK_HIT_AVERAGING_WINDOW, backends)
             .with_path_per_lb_target(backends)
             .into_owned();
         let location = client.location;
@@ -462,7 +462,7 @@ impl ClientGroup {
 
 /// To find one request's chance of hitting a stale conntrack entry, that chance is averaged over this long after the
 /// request is sent.
-const CONNTRACK_AVERAGING_WINDOW: Span = Span::millis(10);
+const CONNTRACK_HIT_AVERAGING_WINDOW: Span = Span::millis(10);
 
 fn within_retry_budget(budget: Option<Ratio>, retried: u64, sent: u64) -> bool {
     budget.is_none_or(|share| u128::from(retried + 1) * 1_000_000 <= u128::from(sent) * u128::from(share.ppm()))

@@ -139,7 +139,7 @@ impl BalancerTargets {
     }
 
     /// Updates this copy of the load balancer's target list. `splice` says which entries were replaced, and `targets`
-    /// is the new list. The caller must then call `classify_node_target` for each added node.
+    /// is the new list. The caller must then call `set_lb_node_forwarding` for each added node.
     pub(super) fn splice_targets(&mut self, splice: &TargetListChange, targets: &[LbTarget], now: Time) {
         let added = splice.added_targets(targets).iter().copied();
         for target in Vec::from_iter(self.targets.splice(splice.removed.clone(), added)) {
@@ -150,7 +150,7 @@ impl BalancerTargets {
     }
 
     /// Records where a load balancer target node forwards connections, and groups it with the nodes that do the same.
-    pub(super) fn classify_node_target(&mut self, node: NodeId, forwarding: LbNodeForwarding, now: Time) {
+    pub(super) fn set_lb_node_forwarding(&mut self, node: NodeId, forwarding: LbNodeForwarding, now: Time) {
         let known = self.lb_forwarding_classes().find(|(_, class)| class.forwarding == forwarding).map(|(id, _)| id);
         let id = known.unwrap_or_else(|| {
             let class = LbForwardingClass { forwarding, node_count: 0 };
@@ -205,11 +205,11 @@ mod tests {
         let mut classes = BalancerTargets::new(Span::secs(1));
         let targets = [LbTarget::Node(node), LbTarget::Node(other)];
         classes.splice_targets(&TargetListChange { removed: 0..0, added_count: 2 }, &targets, at_ms(0));
-        classes.classify_node_target(node, to_pod(), at_ms(0));
-        classes.classify_node_target(other, to_pod(), at_ms(0));
+        classes.set_lb_node_forwarding(node, to_pod(), at_ms(0));
+        classes.set_lb_node_forwarding(other, to_pod(), at_ms(0));
         assert_eq!(classes.lb_forwarding_classes().map(|(_, class)| class.node_count).collect::<Vec<_>>(), [2]);
 
-        classes.classify_node_target(node, LbNodeForwarding::Fails(LossCause::NoEndpoint), at_ms(100));
+        classes.set_lb_node_forwarding(node, LbNodeForwarding::Fails(LossCause::NoEndpoint), at_ms(100));
         classes.splice_targets(
             &TargetListChange { removed: 0..1, added_count: 0 },
             &[LbTarget::Node(other)],

@@ -27,7 +27,7 @@ const UNKNOWN_DURATION_HOOK: PreStopEffect = PreStopEffect::Estimated {
     millis: 5_000,
     reason: "estimate; the manifest does not show how long the preStop hook takes",
 };
-const SINGLE_REQUEST_HOOK_EFFECT: PreStopEffect =
+const ONE_REQUEST_PRE_STOP_ESTIMATE: PreStopEffect =
     PreStopEffect::Estimated { millis: 1_000, reason: "estimated time for a preStop hook that sends one request" };
 
 pub(crate) const SHELLS: [&str; 5] = ["sh", "bash", "ash", "dash", "zsh"];
@@ -47,7 +47,7 @@ pub(crate) fn analyze_pre_stop_hook(hook: YamlRef<'_>) -> PreStopEffect {
         return PreStopEffect::Sleeps { millis: seconds.saturating_mul(1000), is_sleep_action: true };
     }
     if hook.field("httpGet").is_some() {
-        return SINGLE_REQUEST_HOOK_EFFECT;
+        return ONE_REQUEST_PRE_STOP_ESTIMATE;
     }
     if hook.field("tcpSocket").is_some() {
         return PreStopEffect::NoDelay { reason: "uses tcpSocket, which the kubelet does not support in hooks" };
@@ -177,7 +177,7 @@ fn classify_hook_command(command: &[&str]) -> HookCommandEffect {
         "nodetool" => work(30_000, "estimated time for `nodetool` to hand over a Cassandra node's data"),
         "rabbitmqctl" | "rabbitmq-upgrade" => work(15_000, "estimated time for RabbitMQ to hand over its queues"),
         "calico-node" => work(1_000, "estimated time for Calico to mark its node as shutting down"),
-        "curl" | "wget" => HookCommandEffect::EstimatedWork(SINGLE_REQUEST_HOOK_EFFECT),
+        "curl" | "wget" => HookCommandEffect::EstimatedWork(ONE_REQUEST_PRE_STOP_ESTIMATE),
         name if INSTANTLY_RETURNING_COMMANDS.contains(&name) => HookCommandEffect::ReturnsImmediately,
         _ => sleep_call_millis(command)
             .map_or(HookCommandEffect::EstimatedWork(UNKNOWN_DURATION_HOOK), HookCommandEffect::Sleep),

@@ -9,7 +9,7 @@ use crate::import::syntax::tree::{Location, YamlRef};
 
 /// Live pods that took longer than this many seconds to become Ready, on top of their probes' delays, are ignored when
 /// estimating start-up time. Such a pod probably recovered from a failure. An estimate.
-const MAX_START_UP_SAMPLE_SECONDS: u64 = 600;
+const START_UP_OUTLIER_SECONDS: u64 = 600;
 /// The container start-up time to assume if it is unknown, as TOML; an estimate for a small web server.
 const ASSUMED_START_UP_TIME_TOML: &str = "{ uniform = [\"500ms\", \"2s\"] }";
 
@@ -155,7 +155,7 @@ fn estimate_start_up_from_pods(
     let allowed = probe.initial_delay_seconds + startup.map_or(0, Probe::seconds_until_failure);
     let probed_pods = pods.iter().filter(|pod| !pod_lacks_readiness_and_startup_probes(pod));
     let mut samples = probed_pods.filter_map(seconds_to_ready).collect_vec();
-    samples.retain(|(time, _)| *time <= MAX_START_UP_SAMPLE_SECONDS + allowed);
+    samples.retain(|(time, _)| *time <= START_UP_OUTLIER_SECONDS + allowed);
     samples.dyn_sort();
     let (time, location) = *samples.get(samples.len() / 2)?;
     // The container was serving by the first of the `successThreshold` probes that made it Ready, which gives the upper

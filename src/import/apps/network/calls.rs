@@ -34,7 +34,7 @@ pub(crate) fn find_caller_callee_pairs(
                 let is_called = |called: &&usize| {
                     **called != caller
                         && !client_exemptions::reason_for_no_clients(&apps[**called], service)
-                            .is_some_and(|it| it.also_prevents_calls_from_workloads())
+                            .is_some_and(|it| it.also_excludes_workload_callers())
                 };
                 for called in service.apps.iter().filter(is_called) {
                     let path = found.entry((caller, *called)).or_insert(CalleeAddressing::Service);

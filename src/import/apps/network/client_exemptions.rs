@@ -49,7 +49,7 @@ impl NoClientsReason {
 
     /// Whether a workload that gets no simulated clients for this reason also gets no simulated calls from other
     /// workloads.
-    pub(crate) const fn also_prevents_calls_from_workloads(self) -> bool {
+    pub(crate) const fn also_excludes_workload_callers(self) -> bool {
         !matches!(self, NoClientsReason::AddOn | NoClientsReason::ReplicatedStore)
     }
 }

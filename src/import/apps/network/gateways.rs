@@ -17,7 +17,7 @@ use crate::import::syntax::tree::{Document, YamlNode, YamlRef, YamlValue};
 
 const GATEWAY_API_GROUP: &str = "gateway.networking.k8s.io";
 /// The kinds that a Gateway controller creates for a Gateway's proxies only when it is explicitly configured to.
-const KINDS_GENERATED_ONLY_IF_CONFIGURED: [&str; 2] = ["PodDisruptionBudget", "HorizontalPodAutoscaler"];
+const OPT_IN_GATEWAY_PROXY_KINDS: [&str; 2] = ["PodDisruptionBudget", "HorizontalPodAutoscaler"];
 
 /// A Gateway API Gateway, with its class and controller as far as they are known.
 #[derive(Clone, Copy, Debug)]
@@ -127,8 +127,7 @@ impl<'p, 'a> Gateway<'p, 'a> {
             }
         }
         nodes.retain(|node| {
-            !KINDS_GENERATED_ONLY_IF_CONFIGURED.contains(&manifest_kind(node))
-                || configured.contains(manifest_kind(node))
+            !OPT_IN_GATEWAY_PROXY_KINDS.contains(&manifest_kind(node)) || configured.contains(manifest_kind(node))
         });
         let owner = parameters.last().unwrap_or(&self.object);
         for node in &mut nodes {

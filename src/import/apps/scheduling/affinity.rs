@@ -92,7 +92,8 @@ impl<'a> AffinityResolver<'_, 'a> {
         let on_own_host = |term: &TopologyTerm<'_>| is_own(term) && term.topology_key == HOSTNAME_LABEL;
         if let Some(at) = anti.iter().position(on_own_host) {
             table.add_from_input("spread", "\"one-per-host\"", anti.remove(at).yaml.location());
-        } else if let Some(at) = spreads.iter().position(|term| is_own(term) && self.is_expressible_as_spread_key(term))
+        } else if let Some(at) =
+            spreads.iter().position(|term| is_own(term) && self.is_simple_host_or_zone_spread(term))
         {
             add_topology_spread_settings(&mut table, &spreads.remove(at));
         } else if affinity.len() == 1 && on_own_host(&affinity[0]) {
@@ -126,7 +127,7 @@ impl<'a> AffinityResolver<'_, 'a> {
         }
         let problem = match term.replaced_topology_key {
             Some(key) => format!("the input does not show how many `{key}` domains there are"),
-            None if term.topology_key == ZONE_LABEL && may_exclude_an_assumed_zone(app) => {
+            None if term.topology_key == ZONE_LABEL && may_restrict_pods_to_few_zones(app) => {
                 "the pods may run in only some zones, and the input does not show the nodes' zones".to_owned()
             }
             None => return None,
@@ -138,7 +139,7 @@ impl<'a> AffinityResolver<'_, 'a> {
         Some(gap.with_location(term.yaml.location()))
     }
 
-    fn is_expressible_as_spread_key(&self, term: &TopologyTerm<'_>) -> bool {
+    fn is_simple_host_or_zone_spread(&self, term: &TopologyTerm<'_>) -> bool {
         let is_plain = term.yaml.u64_at("minDomains").is_none_or(|domains| domains <= 1)
             && term.yaml.text_at("nodeAffinityPolicy") != Some("Ignore");
         is_plain
@@ -218,7 +219,7 @@ impl<'a> AffinityResolver<'_, 'a> {
 }
 
 /// Whether the workload's node selector and node affinity may allow fewer zones than an assumed node pool has.
-fn may_exclude_an_assumed_zone(app: &App<'_>) -> bool {
+fn may_restrict_pods_to_few_zones(app: &App<'_>) -> bool {
     let mut named = BTreeSet::new();
     for Selector { requirements: rules } in constraints::workload_node_selector_terms(app) {
         let mut operators = rules.into_iter().filter(|rule| rule.key.ends_with("/zone")).map(|rule| rule.operator);

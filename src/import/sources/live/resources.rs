@@ -166,14 +166,14 @@ mod tests {
     /// `kubectl api-resources --verbs=list --no-headers` on a Kubernetes 1.34 control plane.
     const BUILT_IN_API_RESOURCES: &str = include_str!("../../../../tests/command/stand_in/api-resources.txt");
 
-    fn discover_built_ins_and_extra_rows(rows: &str) -> DiscoveredResources {
+    fn parse_built_in_and_extra_resources(rows: &str) -> DiscoveredResources {
         DiscoveredResources::parse_api_resources_output(&format!("{BUILT_IN_API_RESOURCES}{rows}"), std::iter::empty())
             .unwrap()
     }
 
     #[test]
     fn every_built_in_kind_that_the_import_reads_is_listed_once() {
-        let all = discover_built_ins_and_extra_rows("");
+        let all = parse_built_in_and_extra_resources("");
         assert!(all.served.len() > 50 && all.served.iter().all(ApiResource::is_built_in));
         let gathered: Vec<&str> = EXPORT_COMMAND.split(' ').nth(2).unwrap().split(',').collect();
         for resource in
@@ -206,7 +206,7 @@ mod tests {
             ("custom.metrics.k8s.io/v1beta2", "MetricValueList", false),
             ("argoproj.io/v1alpha1", "Application", false),
         ] {
-            let all = discover_built_ins_and_extra_rows(&format!("things  th,ts  {api_version}  true  {kind}\n"));
+            let all = parse_built_in_and_extra_resources(&format!("things  th,ts  {api_version}  true  {kind}\n"));
             assert_eq!(all.resources_to_list().any(|resource| resource.name == "things"), is_listed, "{kind}");
         }
     }

@@ -50,8 +50,8 @@ pub(crate) fn has_terraform_extension(path: &Path) -> bool {
 /// Whether a file is a Terraform configuration, a state file or the output of `terraform show -json`.
 pub(crate) fn is_terraform_file(file_name: &str, text: &str) -> bool {
     /// `terraform show -json` prints `terraform_version` within this many characters of the start; an estimate.
-    const TERRAFORM_VERSION_SEARCH_CHARS: usize = 100;
-    let header: String = text.chars().take(TERRAFORM_VERSION_SEARCH_CHARS).collect();
+    const TERRAFORM_JSON_HEADER_CHARS: usize = 100;
+    let header: String = text.chars().take(TERRAFORM_JSON_HEADER_CHARS).collect();
     has_terraform_extension(Path::new(file_name))
         || header.starts_with('{') && header.contains("\"terraform_version\"")
         || is_terraform_show_json(text)

@@ -18,7 +18,7 @@ use crate::prove::assess::risk::FailureRate;
 use crate::prove::options::{ENUMERATED_SEED, Shard};
 use crate::prove::review::{AssumptionReview, ProgressAndCancellation};
 use crate::prove::runs::batch::{
-    BatchRunner, ExecOptions, SearchFailure, catch_enumerated_run_failure, run_seed_with_detail,
+    BatchRunner, ExecOptions, SearchFailure, catch_fixed_seed_run_failure, run_seed_with_detail,
 };
 use crate::prove::runs::drawn::RunMetrics;
 use crate::scenario::Scenario;
@@ -209,7 +209,7 @@ pub fn compare_risks(
     }
     let monitor = ProgressAndCancellation::new(Some(stop), runner.exec_options().progress);
     Ok(Comparison {
-        caveats: catch_enumerated_run_failure(|| review.caveats(scenario, simulated, monitor))?,
+        caveats: catch_fixed_seed_run_failure(|| review.caveats(scenario, simulated, monitor))?,
         existing_problems: sim::pre_upgrade_problems(scenario, ENUMERATED_SEED),
         schema: 1,
         scenario: ScenarioId { name: base.name.clone(), hash: base.hash.clone() },
@@ -268,7 +268,7 @@ fn review_variant_assumptions(
     scenarios.dyn_sort_by_key(|&scenario| &scenario.hash);
     let mut review = AssumptionReview::keeping_assumed_values(ENUMERATED_SEED);
     for scenario in scenarios {
-        review = catch_enumerated_run_failure(|| AssumptionReview::new(scenario, ENUMERATED_SEED, Some(stop)))?;
+        review = catch_fixed_seed_run_failure(|| AssumptionReview::new(scenario, ENUMERATED_SEED, Some(stop)))?;
         if review.uses_favorable_infrastructure() {
             break;
         }

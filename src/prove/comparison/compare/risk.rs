@@ -46,7 +46,7 @@ pub(super) fn measure_single_fault_risk(
     let progress = |stage: &str, done, of| progress(&format!("{}: {stage}", variant.name), done, of);
     let mut exec = ExecOptions { jobs, progress: &progress, stop, over, journal: &mut NoJournal };
     let prove_options = options.proof.for_nested_search();
-    let mode = SearchMode::to_depth(FaultAnalysisDepth::VulnerableWindows);
+    let mode = SearchMode::with_depth(FaultAnalysisDepth::VulnerableWindows);
     let Proof { mut risks, stages, verdict, .. } =
         search_for_violation(&variant.plan, &prove_options, mode, &mut exec)?;
     risks.assume(options.failure_rate);

@@ -105,7 +105,7 @@ impl<'t> Lexer<'t> {
         self.advance(self.rest().find(|c| !keep(c)).unwrap_or(self.rest().len()))
     }
 
-    fn eat_continuation(&mut self) -> bool {
+    fn skip_line_continuation(&mut self) -> bool {
         let line = self.line;
         let is_continued = self.eat(LINE_CONTINUATION) || self.eat("\\\r\n");
         if is_continued && self.rest().is_empty() {
@@ -116,7 +116,7 @@ impl<'t> Lexer<'t> {
 
     /// Consumes the next token, or some white space or a comment.
     fn lex_token(&mut self) -> Option<Token> {
-        if self.eat(" ") || self.eat("\t") || self.eat("\r") || self.eat_continuation() {
+        if self.eat(" ") || self.eat("\t") || self.eat("\r") || self.skip_line_continuation() {
             None
         } else if self.eat("#") {
             self.take_while(|c| c != '\n');
@@ -148,7 +148,7 @@ impl<'t> Lexer<'t> {
                 '\'' => self.lex_single_quoted(&mut word),
                 '"' => self.lex_double_quoted(&mut word),
                 '$' | '`' => self.lex_expansion(&mut word, false),
-                '\\' if self.eat_continuation() => {}
+                '\\' if self.skip_line_continuation() => {}
                 '\\' => {
                     self.next_char();
                     word.push_text(self.next_char(), true);
@@ -194,7 +194,7 @@ impl<'t> Lexer<'t> {
             word.push_text(self.take_while(|c| !matches!(c, '"' | '$' | '`' | '\\')), true);
             if self.rest().starts_with(['$', '`']) {
                 self.lex_expansion(word, true);
-            } else if self.eat_continuation() {
+            } else if self.skip_line_continuation() {
                 word.push_text(LINE_CONTINUATION, true);
             } else if self.eat("\\") {
                 let escapes = self.rest().starts_with(['"', '$', '`', '\\']);

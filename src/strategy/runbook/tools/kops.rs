@@ -44,11 +44,11 @@ pub(super) fn parse_kops(arguments: &mut CommandArguments) -> Result<KopsCommand
     arguments.take_subcommand(&["cluster"])?;
     let has_yes_flag = !matches!(verb, "edit" | "set" | "validate") && arguments.take_bool_flag(&["--yes", "-y"])?;
     let command = match verb {
-        "edit" => KopsCommand::SetVersion(parse_version_assignment(&arguments.take_flag_values(&["--set"])?)?),
+        "edit" => KopsCommand::SetVersion(parse_kops_set_version_flag(&arguments.take_flag_values(&["--set"])?)?),
         "set" => {
             let operands = arguments.take_operands(1..=2, "spec.kubernetesVersion=VERSION")?;
             let assignments = operands.into_iter().filter(|word| word.contains('=')).collect_vec();
-            KopsCommand::SetVersion(parse_version_assignment(&assignments)?)
+            KopsCommand::SetVersion(parse_kops_set_version_flag(&assignments)?)
         }
         "upgrade" => KopsCommand::Upgrade {
             version: arguments.take_flag_value(&["--kubernetes-version"])?.as_deref().map(parse_version).transpose()?,
@@ -71,7 +71,7 @@ pub(super) fn parse_kops(arguments: &mut CommandArguments) -> Result<KopsCommand
 }
 
 /// Parses the version from kOps `--set` assignments, which must set only `spec.kubernetesVersion`.
-fn parse_version_assignment(assignments: &[String]) -> Result<Version, UsageError> {
+fn parse_kops_set_version_flag(assignments: &[String]) -> Result<Version, UsageError> {
     let text = match assignments {
         [only] => only.trim_start_matches("cluster.").strip_prefix("spec.kubernetesVersion="),
         _ => None,
@@ -335,7 +335,7 @@ struct RunningRollingUpdate {
 impl RunningCommand for RunningRollingUpdate {
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         let (phases, commands) = (context.turn.orders.phases.len(), context.turn.orders.commands.len());
-        context.turn.with_upgrade_goal(self.goal, |turn| self.update.advance_update(turn));
+        context.turn.with_target_versions(self.goal, |turn| self.update.advance_update(turn));
         for index in phases..context.turn.orders.phases.len() {
             match context.turn.orders.phases[index] {
                 (UpgradeUnit::Node(node), StepPhase::Draining, true) => {

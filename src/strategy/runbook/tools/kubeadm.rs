@@ -266,7 +266,7 @@ impl RunningCommand for RunningStaticPodUpgrade {
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         let (given, version) = (context.turn.orders.commands.len(), self.version);
         let goal = TargetVersions { plane: version, ..context.turn.seen.goal };
-        let result = context.turn.with_upgrade_goal(goal, |turn| self.run.advance_to_result(turn));
+        let result = context.turn.with_target_versions(goal, |turn| self.run.advance_to_result(turn));
         for index in given..context.turn.orders.commands.len() {
             if let (_, Command::SwapStaticPod { process, version: new, .. }) = context.turn.orders.commands[index]
                 && new == version

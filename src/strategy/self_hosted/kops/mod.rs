@@ -43,7 +43,7 @@ pub static KOPS_1_30: StrategyEntry = StrategyEntry {
 /// The `kops-1.15` strategy: kOps 1.15, which validates the cluster between nodes instead of waiting for minutes.
 pub static KOPS_1_15: StrategyEntry = StrategyEntry {
     entry: &KOPS_1_15_CATALOG_ENTRY,
-    build: |values| build_kops_actor(values, KopsReleaseBehavior::OF_KOPS_1_15),
+    build: |values| build_kops_actor(values, KopsReleaseBehavior::KOPS_1_15_RELEASE),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
 };

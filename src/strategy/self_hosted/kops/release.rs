@@ -13,7 +13,7 @@ static KOPS_RELEASE_PRESETS: LazyLock<[KopsReleasePreset; 4]> = LazyLock::new(||
     let presets = [
         (&KOPS_CATALOG_ENTRY, KopsReleaseBehavior::SINCE_KOPS_1_32, 31),
         (&KOPS_1_30_CATALOG_ENTRY, KopsReleaseBehavior::KOPS_1_24_TO_1_30, 18),
-        (&KOPS_1_15_CATALOG_ENTRY, KopsReleaseBehavior::OF_KOPS_1_15, 15),
+        (&KOPS_1_15_CATALOG_ENTRY, KopsReleaseBehavior::KOPS_1_15_RELEASE, 15),
         (&KOPS_2018_CATALOG_ENTRY, KopsReleaseBehavior::KOPS_1_9_TO_1_12, 0),
     ];
     presets.map(|(entry, release, from_minor)| KopsReleasePreset {

@@ -66,7 +66,7 @@ impl KopsReleaseBehavior {
         ..KopsReleaseBehavior::SINCE_KOPS_1_32
     };
     /// The behavior of kOps 1.15.
-    pub(in crate::strategy) const OF_KOPS_1_15: KopsReleaseBehavior = KopsReleaseBehavior {
+    pub(in crate::strategy) const KOPS_1_15_RELEASE: KopsReleaseBehavior = KopsReleaseBehavior {
         api_qps_and_burst: (5, 10),
         taints_prefer_no_schedule: false,
         deregisters_before_drain: false,
@@ -80,7 +80,7 @@ impl KopsReleaseBehavior {
     };
     /// The behavior of kOps 1.9 to 1.12. As in 1.9, an error in a control-plane group does not stop the update.
     pub(in crate::strategy) const KOPS_1_9_TO_1_12: KopsReleaseBehavior =
-        KopsReleaseBehavior { stops_on_control_plane_error: false, ..KopsReleaseBehavior::OF_KOPS_1_15 };
+        KopsReleaseBehavior { stops_on_control_plane_error: false, ..KopsReleaseBehavior::KOPS_1_15_RELEASE };
 }
 
 /// The roles of the instance groups to update (`--instance-group-roles`).

@@ -129,7 +129,7 @@ fn an_unready_worker_in_another_group_blocks_kops_1_15_but_not_current_kops() {
 #[test]
 fn a_control_plane_group_error_stops_current_kops_but_not_kops_2018() {
     for (preset, touched) in [("kops", 0), ("kops-1.15", 0), ("kops-2018", 1)] {
-        let mut harness = kops_harness(Harness::with_two_pdbs(cluster_spec(3, 0)), preset, "");
+        let mut harness = kops_harness(Harness::add_second_pdb(cluster_spec(3, 0)), preset, "");
         harness.add_ready_pod_on_node("master-1");
         harness.run_until(time_at_hours(2));
         let why = harness.upgrade_result().expect_err("an instance group fails");

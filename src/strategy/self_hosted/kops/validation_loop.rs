@@ -108,7 +108,7 @@ impl ValidationLoop {
 
     fn validate_cluster_once(&mut self, turn: &mut ActorTurn<'_, '_>) -> Option<Result<(), String>> {
         let now = turn.now();
-        let found = self.cache.first_failure_memoized(turn.seen, self.relevant_groups);
+        let found = self.cache.find_failure_using_cache(turn.seen, self.relevant_groups);
         if self.fails_after_deadline && now >= self.deadline {
             let why = found.map_or_else(
                 || "the cluster became healthy only after the validation timeout".to_owned(),
@@ -132,7 +132,7 @@ impl ValidationLoop {
         let NextValidationTime::Retry { .. } = self.next_validation else { return None };
         let has_timed_out = self.stops_exactly_at_deadline && turn.now() >= self.deadline;
         has_timed_out.then(|| {
-            let failure = self.cache.first_failure_memoized(turn.seen, self.relevant_groups);
+            let failure = self.cache.find_failure_using_cache(turn.seen, self.relevant_groups);
             let why = failure.map(|failure| failure.message(turn.seen));
             let why = why.as_deref().unwrap_or("the cluster became healthy only after the timeout");
             Err(format!("cluster validation timed out: {why}"))

@@ -38,7 +38,7 @@ pub(super) const API_REQUEST_TIMEOUT: Span = Span::secs(60);
 pub(super) const API_OVERLOAD_RETRY_AFTER: Span = Span::secs(1);
 /// How long a kubelet or kube-proxy can be without a working API server before the simulation notifies it that its API
 /// writes fail. Shorter than the Lease renewal interval.
-pub(super) const API_OUTAGE_NOTICE_DELAY: Span = Span::secs(5);
+pub(super) const CLIENT_OUTAGE_DETECTION_DELAY: Span = Span::secs(5);
 
 /// How a client reaches an API server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -99,12 +99,12 @@ pub(super) struct ApiClient {
     /// Requests per second and burst of each token bucket. Each controller has its own bucket.
     qps_and_burst: (u32, u32),
     /// The client's token buckets, one for each kind of write that it has sent. Most clients use at most one.
-    rate_limit_classes: Vec<RateLimitClass>,
+    rate_limit_classes: Vec<WriteRateLimiter>,
 }
 
 /// A client-side token bucket, shared by one group of API writes, such as those of one controller.
 #[derive(Clone, Debug)]
-struct RateLimitClass {
+struct WriteRateLimiter {
     class_id: u8,
     bucket: TokenBucket,
     /// When the last request that used this token bucket reaches the API server. Later requests that use it cannot
@@ -113,7 +113,7 @@ struct RateLimitClass {
 }
 
 /// Id of the token bucket for API writes that have no client-side rate limit, such as Lease renewals.
-const UNLIMITED_RATE_LIMIT_CLASS_ID: u8 = 8;
+const UNLIMITED_RATE_LIMITER_ID: u8 = 8;
 
 /// Returns how long a process of this version takes to detect that a connection has silently died.
 pub(super) fn dead_connection_timeout_of(version: Version) -> Span {
@@ -172,18 +172,17 @@ impl ApiClient {
     pub(super) fn set_rate_limit(&mut self, qps_and_burst: (u32, u32)) {
         self.qps_and_burst = qps_and_burst;
         let full = TokenBucket::new(qps_and_burst.0, qps_and_burst.1);
-        for class in self.rate_limit_classes.iter_mut().filter(|class| class.class_id != UNLIMITED_RATE_LIMIT_CLASS_ID)
-        {
+        for class in self.rate_limit_classes.iter_mut().filter(|class| class.class_id != UNLIMITED_RATE_LIMITER_ID) {
             class.bucket = full;
         }
     }
 
-    fn rate_limit_class_mut(&mut self, class_id: u8) -> &mut RateLimitClass {
+    fn write_rate_limiter_mut(&mut self, class_id: u8) -> &mut WriteRateLimiter {
         let place = self.rate_limit_classes.iter().position(|class| class.class_id == class_id).unwrap_or_else(|| {
-            let (qps, burst) = if class_id == UNLIMITED_RATE_LIMIT_CLASS_ID { (0, 0) } else { self.qps_and_burst };
+            let (qps, burst) = if class_id == UNLIMITED_RATE_LIMITER_ID { (0, 0) } else { self.qps_and_burst };
             let bucket = TokenBucket::new(qps, burst);
             self.rate_limit_classes.reserve_exact(1);
-            self.rate_limit_classes.push(RateLimitClass { class_id, bucket, last_arrival_at: Time::ZERO });
+            self.rate_limit_classes.push(WriteRateLimiter { class_id, bucket, last_arrival_at: Time::ZERO });
             self.rate_limit_classes.len() - 1
         });
         &mut self.rate_limit_classes[place]
@@ -206,7 +205,7 @@ impl ApiClient {
             | Change::RegisterNode { .. }
             | Change::UnmountVolume { .. }
             | Change::Renew { .. }
-            | Change::Lease { .. } => (UNLIMITED_RATE_LIMIT_CLASS_ID, 1),
+            | Change::Lease { .. } => (UNLIMITED_RATE_LIMITER_ID, 1),
             Change::NodeTaints { .. } | Change::DeleteNode { .. } => (1, 1),
             Change::CreatePod { .. } | Change::CreatePodAt { .. } | Change::DeletePod { .. } => (2, 1),
             Change::Endpoints { .. } => (3, 1),
@@ -226,7 +225,7 @@ impl ApiClient {
             | Change::ExcludeFromBalancers { .. }
             | Change::OutOfService { .. } => (7, 1),
         };
-        let class = self.rate_limit_class_mut(class);
+        let class = self.write_rate_limiter_mut(class);
         let departs = class.bucket.take(tokens, now);
         class.last_arrival_at = class.last_arrival_at.max(departs + network_delay);
         (departs, class.last_arrival_at)

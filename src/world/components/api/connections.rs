@@ -2,7 +2,8 @@
 //! break.
 
 use super::client::{
-    API_DIAL_TIMEOUT, API_OUTAGE_NOTICE_DELAY, ConnectionState, DeferredReconnect, Route, dead_connection_timeout_of,
+    API_DIAL_TIMEOUT, CLIENT_OUTAGE_DETECTION_DELAY, ConnectionState, DeferredReconnect, Route,
+    dead_connection_timeout_of,
 };
 use super::{Api, ApiEvent, skew};
 use crate::base::{Span, Time, Version};
@@ -128,7 +129,7 @@ impl Api {
         let Err((_, dial_time)) = self.dial(client, ctx) else { return };
         let api_client = &mut self.clients[client];
         api_client.consecutive_dial_failures += 1;
-        if ctx.now.since(api_client.writes_failing_since) >= API_OUTAGE_NOTICE_DELAY {
+        if ctx.now.since(api_client.writes_failing_since) >= CLIENT_OUTAGE_DETECTION_DELAY {
             self.set_client_write_access(client, false, ctx);
         }
         let next_attempt_at = ctx.now + self.sample_reconnect_delay(client, dial_time, ctx);
@@ -206,7 +207,7 @@ impl Api {
 
     /// Moves every connected, load-balanced client to one API server. In a real cluster, repeated reconnections can
     /// cause this imbalance.
-    pub(crate) fn move_balanced_clients_to_server(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+    pub(crate) fn move_all_lb_clients_to_server(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
             let api_client = &self.clients[client];
             if api_client.route == Route::Balanced

@@ -1,6 +1,6 @@
 //! API request processing (accept, pass to etcd, respond), and the start and exit of API server processes.
 
-use super::client::{API_OUTAGE_NOTICE_DELAY, API_OVERLOAD_RETRY_AFTER, API_REQUEST_TIMEOUT, ConnectionState};
+use super::client::{API_OVERLOAD_RETRY_AFTER, API_REQUEST_TIMEOUT, CLIENT_OUTAGE_DETECTION_DELAY, ConnectionState};
 use super::faults::is_allowed_when_etcd_full;
 use super::request::PendingRequest;
 use super::server::{
@@ -334,7 +334,7 @@ impl Api {
             self.update_write_access_of_clients(master, ctx);
         } else {
             ctx.after(ETCD_CHECK_TIMEOUT, Event::Api(ApiEvent::EtcdMissed { master, generation }));
-            ctx.after(API_OUTAGE_NOTICE_DELAY, Event::Api(ApiEvent::StallNoticed { master, generation }));
+            ctx.after(CLIENT_OUTAGE_DETECTION_DELAY, Event::Api(ApiEvent::StallNoticed { master, generation }));
             self.schedule_liveness_restart(master, ctx);
             self.record_client_write_outage_start(master, ctx.now);
             self.update_write_access_of_elected_clients(master, ctx);

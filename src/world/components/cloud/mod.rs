@@ -143,7 +143,7 @@ impl Cloud {
     }
 
     /// Every instance, past or present, whose zero-based index within its own node group is `slot`.
-    fn instances_at_node_group_position(&self, slot: u32) -> impl Iterator<Item = &Instance> {
+    fn instances_with_index_in_group(&self, slot: u32) -> impl Iterator<Item = &Instance> {
         self.instance_index.instances_with_node_group_index(slot).map(|node| &self.instances[node])
     }
 
@@ -189,7 +189,7 @@ impl Cloud {
     pub fn successor(&self, node: NodeId) -> (Instance, u32) {
         let old = &self.instances[node];
         let same_place = |other: &&Instance| other.pool == old.pool && other.master == old.master;
-        let incarnation = self.instances_at_node_group_position(old.slot).filter(same_place).count() as u32;
+        let incarnation = self.instances_with_index_in_group(old.slot).filter(same_place).count() as u32;
         let version = old.pool.map_or(self.control_plane_template, |pool| self.pool_templates[pool]);
         // Replacements are labelled `LABEL.N`. Strip that suffix only if the old instance is itself a replacement,
         // because a real node name may contain dots too.
@@ -203,7 +203,7 @@ impl Cloud {
     /// launch template. Also returns how many earlier instances of the pool had that index.
     pub fn grown(&self, pool: PoolId, slot: u32, group: &str) -> (Instance, u32) {
         let incarnation =
-            self.instances_at_node_group_position(slot).filter(|other| other.pool == Some(pool)).count() as u32;
+            self.instances_with_index_in_group(slot).filter(|other| other.pool == Some(pool)).count() as u32;
         let first = format!("{group}-{}", slot + 1);
         let label = if incarnation == 0 { first } else { format!("{first}.{incarnation}") };
         let version = self.pool_templates[pool];

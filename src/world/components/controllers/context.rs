@@ -69,13 +69,13 @@ impl ControllerContext<'_> {
         ctx.store.nodes().at(node, self.watch_revision).filter(|object| object.exists)
     }
     /// Whether the node has the `out-of-service` taint and this controller manager version honors it.
-    pub(super) fn has_honored_out_of_service_taint(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
+    pub(super) fn is_out_of_service_taint_in_effect(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
         Behaviour::of(self.process.version).out_of_service
             && self.cached_node(node, ctx).is_some_and(|node| node.out_of_service)
     }
     /// Whether the Node object exists and is not out of service.
     pub(super) fn is_node_in_service(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
-        self.cached_node(node, ctx).is_some() && !self.has_honored_out_of_service_taint(node, ctx)
+        self.cached_node(node, ctx).is_some() && !self.is_out_of_service_taint_in_effect(node, ctx)
     }
     /// Sends an API write for the object `key` that a controller is reconciling, tagged as
     /// [`ApiWriteOrigin::Reconcile`] to route the response. Controllers call `Workqueue::send_write`, which also counts

@@ -275,14 +275,14 @@ impl DaemonRolloutSnapshot {
         }
     }
 
-    fn int_or_percent_of_nodes(&self, limit: IntOrPercent) -> usize {
+    fn resolve_limit_to_node_count(&self, limit: IntOrPercent) -> usize {
         limit.of_rounding_up(self.nodes.len() as u32) as usize
     }
 
     /// Rolling update without `maxSurge`: returns all unavailable old pods for deletion, plus as many available ones as
     /// `maxUnavailable` allows.
     fn old_pods_to_delete(&self, app: AppId, ctx: &Ctx<'_>) -> Vec<PodId> {
-        let limit = self.int_or_percent_of_nodes(ctx.spec.apps[app].rollout.max_unavailable);
+        let limit = self.resolve_limit_to_node_count(ctx.spec.apps[app].rollout.max_unavailable);
         let (mut unavailable, mut broken, mut candidates) = (0, Vec::new(), Vec::new());
         for (_, pair) in &self.nodes {
             match (pair.old, pair.new) {
@@ -311,7 +311,7 @@ impl DaemonRolloutSnapshot {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) -> Vec<PodId> {
-        let limit = self.int_or_percent_of_nodes(ctx.spec.apps[app].rollout.max_surge);
+        let limit = self.resolve_limit_to_node_count(ctx.spec.apps[app].rollout.max_surge);
         let (mut surging, mut creates, mut candidates, mut deletes) = (0, Vec::new(), Vec::new(), Vec::new());
         for (node, pair) in &self.nodes {
             match (pair.old, pair.new) {

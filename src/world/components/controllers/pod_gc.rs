@@ -75,7 +75,7 @@ impl PodGc {
 /// node that is not Ready and out of service.
 fn orphaned_pods(node: NodeId, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Vec<PodId> {
     let ready = manager.cached_node(node, ctx).map(|object| object.ready);
-    let out_of_service = ready != Some(NodeReady::True) && manager.has_honored_out_of_service_taint(node, ctx);
+    let out_of_service = ready != Some(NodeReady::True) && manager.is_out_of_service_taint_in_effect(node, ctx);
     if ready.is_some() && !out_of_service {
         return Vec::new();
     }

@@ -67,7 +67,7 @@ impl AttachDetachController {
         let object = *ctx.store.volume(volume);
         let operation = *self.current_operations.entry(volume, VolumeOperation::None);
         let users = nodes_using_volume(volume, manager, ctx);
-        let keeps_mounted = |node| object.mounted && !manager.has_honored_out_of_service_taint(node, ctx);
+        let keeps_mounted = |node| object.mounted && !manager.is_out_of_service_taint_in_effect(node, ctx);
         match (object.attached, operation) {
             (_, VolumeOperation::Attaching(..) | VolumeOperation::Detaching(_) | VolumeOperation::DetachStuck(_)) => {}
             (Some(node), _) if users.iter().any(|(on, _)| *on == node) => {

@@ -8,7 +8,7 @@ use crate::base::Time;
 
 /// Number of past terms for which votes are kept to detect double voting. This is ample, because a candidate waits only
 /// one election timeout for votes.
-const RAFT_VOTE_HISTORY_TERMS: Term = 64;
+const RAFT_TERMS_OF_VOTES_TO_KEEP: Term = 64;
 
 /// A violation of a Raft safety property. It always indicates a bug in the simulator, never in the upgrade plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -147,7 +147,7 @@ impl RaftSafetyHistory {
         if self.votes.iter().any(twice) {
             self.first_violation.get_or_insert(RaftViolation::OneVotePerTerm { member: voter as u32, term });
         }
-        self.votes.retain(|(t, _, _)| t + RAFT_VOTE_HISTORY_TERMS > term);
+        self.votes.retain(|(t, _, _)| t + RAFT_TERMS_OF_VOTES_TO_KEEP > term);
         self.votes.push((term, voter as u8, candidate as u8));
     }
 

@@ -163,7 +163,7 @@ impl Kubelet {
         Behaviour::of(self.version)
     }
     /// Whether the kubelet process is active and is the one identified by `incarnation`.
-    pub(super) fn is_active_with_incarnation(&self, incarnation: u32) -> bool {
+    pub(super) fn is_same_active_process(&self, incarnation: u32) -> bool {
         self.incarnation == incarnation && self.is_initialized()
     }
     pub(super) fn is_initialized(&self) -> bool {

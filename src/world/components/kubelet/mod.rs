@@ -240,25 +240,25 @@ impl Kubelets {
                 }
             }
             KubeletEvent::Registers { node, incarnation } => {
-                if self.nodes[node].is_active_with_incarnation(incarnation) {
+                if self.nodes[node].is_same_active_process(incarnation) {
                     self.register_node(node, ctx);
                 }
             }
             KubeletEvent::Joins { node, incarnation } => {
-                if self.nodes[node].is_active_with_incarnation(incarnation) {
+                if self.nodes[node].is_same_active_process(incarnation) {
                     self.on_runtime_ready(node, ctx);
                 }
             }
             KubeletEvent::Renews { node, generation } => self.renew_lease(node, generation, ctx),
             KubeletEvent::StatusTick { node, incarnation } => {
-                if self.nodes[node].is_active_with_incarnation(incarnation) {
+                if self.nodes[node].is_same_active_process(incarnation) {
                     self.sync_pod_statuses(node, ctx);
                 }
             }
             KubeletEvent::Worker { pod, generation } => self.on_stage_finished(pod, generation, ctx),
             KubeletEvent::Relisted { pod, incarnation } => {
                 let node = self.workers.get(pod).map(|worker| worker.node);
-                if node.is_some_and(|node| self.nodes[node].is_active_with_incarnation(incarnation)) {
+                if node.is_some_and(|node| self.nodes[node].is_same_active_process(incarnation)) {
                     self.on_pleg_relist(pod, ctx);
                 }
             }

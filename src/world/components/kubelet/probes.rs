@@ -87,7 +87,7 @@ impl ProbeState {
     /// Returns when the current result will have occurred `threshold` times in a row, assuming it does not change.
     /// Returns `Time::ZERO` if it already has.
     pub(super) fn threshold_reached_at(self, threshold: u32, schedule: ProbeSchedule) -> Time {
-        match threshold.max(1).saturating_sub(self.matching_results()) {
+        match threshold.max(1).saturating_sub(self.current_result_streak()) {
             0 => Time::ZERO,
             need => schedule.nth_attempt_time(self.counted_until, need),
         }
@@ -95,13 +95,13 @@ impl ProbeState {
 
     /// Returns the length of the streak of equal probe results that the next attempt will extend, or 0 if the next
     /// attempt will have the opposite result.
-    fn matching_results(self) -> u32 {
+    fn current_result_streak(self) -> u32 {
         if self.last_succeeded == self.next_succeeds { self.consecutive_results } else { 0 }
     }
 
     fn record_attempts(&mut self, attempt_count: u32) {
         if attempt_count > 0 {
-            self.consecutive_results = self.matching_results().saturating_add(attempt_count);
+            self.consecutive_results = self.current_result_streak().saturating_add(attempt_count);
             self.last_succeeded = self.next_succeeds;
         }
     }

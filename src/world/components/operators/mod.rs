@@ -54,17 +54,17 @@ impl RandomSampler {
         RandomSampler { stream_name: Name::new(subject).with(Name::new(owner)), sample_count: 0 }
     }
 
-    fn next_draw(&mut self, ctx: &Ctx<'_>) -> Draw {
+    fn next_rng(&mut self, ctx: &Ctx<'_>) -> Draw {
         self.sample_count += 1;
         ctx.draw(Purpose::Operator, self.stream_name, self.sample_count)
     }
 
     fn sample_duration(&mut self, dist: &Dist, ctx: &Ctx<'_>) -> Span {
-        dist.sample(&mut self.next_draw(ctx))
+        dist.sample(&mut self.next_rng(ctx))
     }
 
     fn choose<T: Copy>(&mut self, items: &[T], ctx: &Ctx<'_>) -> Option<T> {
-        (!items.is_empty()).then(|| items[self.next_draw(ctx).below(items.len() as u64) as usize])
+        (!items.is_empty()).then(|| items[self.next_rng(ctx).below(items.len() as u64) as usize])
     }
 }
 
@@ -160,7 +160,7 @@ impl Operators {
     fn schedule_reconciliation(&mut self, hook_index: usize, hook: &EvictionHook, ctx: &mut Ctx<'_>) {
         let Some(period) = hook.reconcile_period else { return };
         let mut sampler = RandomSampler::new("reconciliation", &ctx.spec.webhooks[hook.webhook].name);
-        let phase = Time::ZERO + sampler.next_draw(ctx).span_below(period);
+        let phase = Time::ZERO + sampler.next_rng(ctx).span_below(period);
         let at = (ctx.now + Span::nanos(1)).next_tick(phase, period);
         self.set_timer(self.applications.len() + hook_index, at, ctx);
     }

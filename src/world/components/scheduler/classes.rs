@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::cached_node::{CachedNode, StaticNodeInfo, insufficient_resource, rejection_by_cordon_taint_or_label};
+use super::cached_node::{CachedNode, StaticNodeInfo, failed_cordon_taint_or_label_filter, insufficient_resource};
 use super::scores::NodeBlockScores;
 use crate::base::id_set::{IDS_PER_BITSET_WORD, word_index_and_bit_mask};
 use crate::base::{Id, IdSet, IdVec};
@@ -14,7 +14,7 @@ use crate::world::spec::AppSpec;
 /// Maximum score of one plugin. Source: `framework.MaxNodeScore`.
 pub(super) const MAX_NODE_SCORE: i64 = 100;
 /// Number of nodes that debug builds rescore for each pod to verify the cache. Larger clusters are checked in rotation.
-const DEBUG_SCORE_CHECK_NODE_COUNT: usize = 64;
+const DEBUG_NODES_RESCORED_PER_POD: usize = 64;
 
 /// The scheduler's cached node scores. Workloads whose pods have the same resource requests and node constraints form
 /// one class and share their scores.
@@ -78,7 +78,7 @@ impl NodeScoreCache {
         let compute_score = |node: NodeId| {
             let cached_node = Some(&nodes[node.index()]).filter(|cached_node| cached_node.exists)?;
             let node_info = &node_infos[node];
-            if rejection_by_cordon_taint_or_label(ctx.spec, layout, app, cached_node, node_info).is_some()
+            if failed_cordon_taint_or_label_filter(ctx.spec, layout, app, cached_node, node_info).is_some()
                 || insufficient_resource(workload, cached_node, node_info).is_some()
             {
                 return None;
@@ -97,9 +97,9 @@ impl NodeScoreCache {
         }
         if cfg!(debug_assertions) {
             self.refresh_count += 1;
-            let from = self.refresh_count % nodes.len().div_ceil(DEBUG_SCORE_CHECK_NODE_COUNT).max(1)
-                * DEBUG_SCORE_CHECK_NODE_COUNT;
-            for node in (from..nodes.len()).take(DEBUG_SCORE_CHECK_NODE_COUNT).map(NodeId::from_index) {
+            let from = self.refresh_count % nodes.len().div_ceil(DEBUG_NODES_RESCORED_PER_POD).max(1)
+                * DEBUG_NODES_RESCORED_PER_POD;
+            for node in (from..nodes.len()).take(DEBUG_NODES_RESCORED_PER_POD).map(NodeId::from_index) {
                 let (word, bit) = word_index_and_bit_mask(node);
                 assert_eq!(
                     class.scores[word].score_of(bit),

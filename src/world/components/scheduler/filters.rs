@@ -3,7 +3,7 @@
 //! Source: plugins under `pkg/scheduler/framework/plugins`.
 
 use super::cache::SchedulerCache;
-use super::cached_node::{CachedNode, StaticNodeInfo, insufficient_resource, rejection_by_cordon_taint_or_label};
+use super::cached_node::{CachedNode, StaticNodeInfo, failed_cordon_taint_or_label_filter, insufficient_resource};
 use super::unschedulable::{Filter, Unschedulable};
 use super::volume_affinity::VolumeAffinity;
 use crate::base::{Id, IdVec};
@@ -61,7 +61,7 @@ impl<'a> PodSchedulingFilters<'a> {
 
     /// Whether the filters' result depends only on the node itself, so that the cached feasibility of the node is
     /// enough.
-    pub(super) fn result_depends_only_on_node(&self) -> bool {
+    pub(super) fn depends_only_on_node_state(&self) -> bool {
         self.pod_filter.has_no_rules() && self.volume.allows_any_node()
     }
 
@@ -79,7 +79,7 @@ impl<'a> PodSchedulingFilters<'a> {
                 SchedulingConflict::Affinity => Filter::Affinity,
             })
         };
-        rejection_by_cordon_taint_or_label(self.spec, self.layout, self.app, cached_node, node_info)
+        failed_cordon_taint_or_label_filter(self.spec, self.layout, self.app, cached_node, node_info)
             .or_else(|| self.volume.rejecting_filter(node, node_info))
             .or_else(|| insufficient_resource(&self.spec.apps[self.app], cached_node, node_info))
             .or_else(by_other_pods)

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::cache::SchedulerCache;
-use super::cached_node::{StaticNodeInfo, insufficient_resource, rejection_by_cordon_taint_or_label};
+use super::cached_node::{StaticNodeInfo, failed_cordon_taint_or_label_filter, insufficient_resource};
 use super::filters::{CacheSnapshot, check_daemon_pod_fits, nodes_feasible_ignoring_capacity};
 use super::node_picker::NodePicker;
 use super::queue::SchedulingQueue;
@@ -21,10 +21,10 @@ use crate::world::spec::AppSpec;
 use crate::world::store::{Change, ModifiedObject, PodObject, Revision};
 
 /// Tags a scheduler's API request as a pod binding, so that the scheduler can recognize the response.
-const BIND_REQUEST_KIND: u32 = 1;
+const POD_BINDING_REQUEST_TAG: u32 = 1;
 /// The first Kubernetes minor version in which a Node update retries only the unschedulable pods that may fit that
 /// node. Source: `pkg/scheduler/eventhandlers.go`, `preCheckForNode`; queueing hints replace it from 1.32.
-const NODE_UPDATE_PRECHECK_SINCE_MINOR: u16 = 22;
+const FIRST_MINOR_FILTERING_NODE_EVENTS: u16 = 22;
 
 /// The working state of one kube-scheduler. It exists only for the leader, and for placing the cluster's pods before
 /// the simulation starts.
@@ -52,7 +52,7 @@ impl Scheduler {
         Scheduler {
             process,
             behaviour,
-            filters_node_events: process.version.minor >= NODE_UPDATE_PRECHECK_SINCE_MINOR,
+            filters_node_events: process.version.minor >= FIRST_MINOR_FILTERING_NODE_EVENTS,
             watch_cursor: Revision(0),
             cache: SchedulerCache::new(ctx, behaviour.taint_weight),
             node_picker: NodePicker::default(),
@@ -208,7 +208,7 @@ impl Scheduler {
         if self.queue.contains(pod) && self.cache.node_of(pod).is_none() {
             match self.place_pod(pod, attempt, node_infos, ctx) {
                 Ok(node) => {
-                    let reply = ReplyPolicy::OnFailure(self.process.reply_to(BIND_REQUEST_KIND, pod.index()));
+                    let reply = ReplyPolicy::OnFailure(self.process.reply_to(POD_BINDING_REQUEST_TAG, pod.index()));
                     ctx.write(self.process.client, Change::Bind { pod, node }, reply);
                 }
                 Err(reasons) => {
@@ -295,7 +295,7 @@ impl Scheduler {
             let Some(updated_nodes) = updated_nodes else { return true };
             let (app, layout) = (store.pods().app(pod), store.layout());
             let admits = |node: &NodeId| {
-                rejection_by_cordon_taint_or_label(spec, layout, app, &cached_nodes[node.index()], &node_infos[*node])
+                failed_cordon_taint_or_label_filter(spec, layout, app, &cached_nodes[node.index()], &node_infos[*node])
                     .is_none()
             };
             updated_nodes.iter().any(admits)

@@ -26,7 +26,7 @@ const MIN_FEASIBLE_NODES_TO_FIND: usize = 100;
 /// `numFeasibleNodesToFind`.
 const BASE_PERCENTAGE_OF_NODES_TO_SCORE: usize = 50;
 const MIN_FEASIBLE_NODES_PERCENT: usize = 5;
-const NODES_PER_PERCENT_FEWER_NODES_SCORED: usize = 125;
+const PERCENT_TO_SCORE_NODE_COUNT_DIVISOR: usize = 125;
 /// Weight of the topology spread score. Source: `algorithmprovider/registry.go`.
 const TOPOLOGY_SPREAD_WEIGHT: i32 = 2;
 /// `maxSkew` over nodes in kube-scheduler's default topology spread constraints. Source: `podtopologyspread/plugin.go`.
@@ -39,7 +39,7 @@ fn feasible_nodes_to_find(nodes: usize) -> usize {
         return nodes;
     }
     let percent = BASE_PERCENTAGE_OF_NODES_TO_SCORE
-        .saturating_sub(nodes / NODES_PER_PERCENT_FEWER_NODES_SCORED)
+        .saturating_sub(nodes / PERCENT_TO_SCORE_NODE_COUNT_DIVISOR)
         .max(MIN_FEASIBLE_NODES_PERCENT);
     (nodes * percent / 100).max(MIN_FEASIBLE_NODES_TO_FIND)
 }
@@ -99,7 +99,7 @@ impl NodePicker {
         let filters = PodSchedulingFilters::new(app, volume, &rules, CacheSnapshot { cache, node_infos }, ctx);
         let (class, pod_counts) = (cache.node_scores_for_workload(app), cache.pod_counts(app));
         let (start, cache_suffices) =
-            (self.next_start_index % cache.search_order.len().max(1), filters.result_depends_only_on_node());
+            (self.next_start_index % cache.search_order.len().max(1), filters.depends_only_on_node_state());
         let fits = |node: &NodeId| filters.rejecting_filter(*node).is_none();
         let feasible_in_block = |block: NodeBitmask| {
             let open = NodeBitmask {
@@ -187,7 +187,7 @@ impl NodePicker {
 
     /// Computes the scheduler's score of each feasible node, excluding topology spread.
     fn score_nodes(&mut self, pod_counts: &WorkloadPodCounts, class: &NodeScoresForEquivalentPods, zones: usize) {
-        let count_values = pod_counts.max_pods_per_node_plus_one();
+        let count_values = pod_counts.pod_count_table_len();
         self.candidates.clear();
         self.spread_scores.clear();
         self.spread_scores.resize(zones * count_values, TopologySpreadScore::default());
@@ -206,7 +206,7 @@ impl NodePicker {
     /// are better, and each count is weighted by the logarithm of the number of domains. Source:
     /// `podtopologyspread/scoring.go`.
     fn score_spread(&mut self, pod_counts: &WorkloadPodCounts, feasible: usize) {
-        let count_values = pod_counts.max_pods_per_node_plus_one();
+        let count_values = pod_counts.pod_count_table_len();
         let zones =
             self.spread_scores.chunks(count_values).filter(|zone| zone.iter().any(|spread| spread.fits)).count();
         let host_weight = libm::log(feasible as f64 + 2.0);

@@ -29,7 +29,10 @@ impl WorkloadPodCounts {
         let (word, bit) = word_index_and_bit_mask(node);
         let [low, high] = self.common_count_indices.get(word).copied().unwrap_or_default();
         let common_index = usize::from(low & bit != 0) + 2 * usize::from(high & bit != 0);
-        COMMON_PER_NODE_POD_COUNTS.get(common_index).copied().unwrap_or_else(|| self.pod_counts_of_multi_pod_node(node))
+        COMMON_PER_NODE_POD_COUNTS
+            .get(common_index)
+            .copied()
+            .unwrap_or_else(|| self.pod_counts_from_overflow_list(node))
     }
     /// Groups up to 64 nodes by how many non-terminating pods of the workload they run, and calls `visit` with each
     /// group's bitmask and pod count. Bit `i` of `node_mask` selects the node with id `64 * block_index + i`.
@@ -55,15 +58,15 @@ impl WorkloadPodCounts {
         }
     }
     #[inline(never)]
-    fn pod_counts_of_multi_pod_node(&self, node: NodeId) -> (u32, u32) {
-        self.binary_search_multi_pod_nodes(node).map_or((0, 0), |index| self.overflow_list[index].1)
+    fn pod_counts_from_overflow_list(&self, node: NodeId) -> (u32, u32) {
+        self.search_pod_count_overflow_list(node).map_or((0, 0), |index| self.overflow_list[index].1)
     }
     pub(super) fn count_in_zone(&self, zone: ZoneId) -> u32 {
         self.count_by_zone.get(zone.index()).copied().unwrap_or(0)
     }
     /// Returns one more than the most pods of this workload that any node has had, which is the size of a table indexed
     /// by a node's pod count.
-    pub(super) fn max_pods_per_node_plus_one(&self) -> usize {
+    pub(super) fn pod_count_table_len(&self) -> usize {
         self.max_pods_per_node as usize + 1
     }
 
@@ -84,7 +87,7 @@ impl WorkloadPodCounts {
             (before.0.saturating_add_signed(total_delta), before.1.saturating_add_signed(non_terminating_delta));
         let common_index = COMMON_PER_NODE_POD_COUNTS.iter().position(|common| *common == after);
         if common_index.is_none() || !COMMON_PER_NODE_POD_COUNTS.contains(&before) {
-            match (self.binary_search_multi_pod_nodes(node), common_index) {
+            match (self.search_pod_count_overflow_list(node), common_index) {
                 (Ok(index), Some(_)) => drop(self.overflow_list.remove(index)),
                 (Ok(index), None) => self.overflow_list[index].1 = after,
                 (Err(index), _) => self.overflow_list.insert(index, (node, after)),
@@ -100,7 +103,7 @@ impl WorkloadPodCounts {
         self.max_pods_per_node = self.max_pods_per_node.max(after.0);
     }
 
-    fn binary_search_multi_pod_nodes(&self, node: NodeId) -> Result<usize, usize> {
+    fn search_pod_count_overflow_list(&self, node: NodeId) -> Result<usize, usize> {
         self.overflow_list.binary_search_by_key(&node, |(node, _)| *node)
     }
 }
@@ -135,6 +138,6 @@ mod tests {
         counts.remove_pod(here, ZoneId(1), true);
         counts.remove_pod(there, ZoneId(0), false);
         assert!(counts.count_in_zone(ZoneId(1)) == 0 && counts.total_and_non_terminating_pods_on(here) == (0, 0));
-        assert_eq!(counts.max_pods_per_node_plus_one(), 3);
+        assert_eq!(counts.pod_count_table_len(), 3);
     }
 }

@@ -70,8 +70,8 @@ impl NodeSearchOrder {
     /// Calls `visit` with the nodes at `positions` of the scheduler's search order, zone by zone and in id order.
     #[inline]
     pub(super) fn for_each_node_bitmask_in_range(&self, positions: Range<usize>, mut visit: impl FnMut(NodeBitmask)) {
-        let from = self.round_and_zone_at_search_position(positions.start);
-        let to = self.round_and_zone_at_search_position(positions.end);
+        let from = self.locate_node_in_search_order(positions.start);
+        let to = self.locate_node_in_search_order(positions.end);
         for (zone, ZoneNodes { nodes, set }) in self.zones.entries() {
             let before = |(round, next): (usize, ZoneId)| nodes.len().min(round + usize::from(zone < next));
             let nodes = &nodes[before(from)..before(to)];
@@ -87,7 +87,7 @@ impl NodeSearchOrder {
 
     /// Finds the node at `position` in the scheduler's search order. Returns the node's index among its zone's nodes,
     /// and that zone.
-    fn round_and_zone_at_search_position(&self, position: usize) -> (usize, ZoneId) {
+    fn locate_node_in_search_order(&self, position: usize) -> (usize, ZoneId) {
         if position == 0 || position >= self.len {
             return (position, ZoneId(0));
         }
@@ -126,11 +126,8 @@ impl NodeSearchOrder {
                 .sum()
         };
         let all: usize = blocks.iter().map(|block| block.len()).sum();
-        let mut left = if all > 1 {
-            (count(blocks, self.round_and_zone_at_search_position(start)) + pick_index(all)) % all
-        } else {
-            0
-        };
+        let mut left =
+            if all > 1 { (count(blocks, self.locate_node_in_search_order(start)) + pick_index(all)) % all } else { 0 };
         while blocks.len() > 1 {
             // Find the node with the wanted rank in the scheduler's search order by quickselect: use the middle node of
             // one zone as the pivot, and discard the nodes on the wrong side of it.

@@ -81,7 +81,7 @@ fn interval_and_per_request_modes_agree_for_new_connections() {
 }
 
 #[test]
-fn interval_and_per_request_modes_agree_for_mru_pools() {
+fn interval_and_per_request_modes_agree_for_unbounded_pools() {
     assert_modes_match_mean_and_variance(|spec, group| {
         spec.apps[AppId(0)].latency = Dist::Exponential { base: Span::ZERO, mean: Span::millis(10) };
         group.connections = Connections::LastUsed;
@@ -90,7 +90,7 @@ fn interval_and_per_request_modes_agree_for_mru_pools() {
 }
 
 #[test]
-fn interval_and_per_request_modes_agree_for_mru_pools_with_even_arrivals() {
+fn interval_and_per_request_modes_agree_for_unbounded_pools_with_even_arrivals() {
     assert_request_modes_match_in_mean(|spec, group| {
         spec.apps[AppId(0)].latency = Dist::Uniform { low: Span::millis(2), high: Span::millis(12) };
         group.connections = Connections::LastUsed;

@@ -10,7 +10,7 @@ use crate::world::store::Endpoint;
 use crate::world::tables::serving::Serving;
 use crate::world::testkit::fixed_ms;
 
-const SEEDS_PER_AVERAGE: u64 = 400;
+const SEEDS_TO_AVERAGE_OVER: u64 = 400;
 
 /// Builds a spec with 200 evenly spaced requests per second that take 5 ms each, or `contended_latency` under CPU
 /// contention.
@@ -27,7 +27,7 @@ fn cpu_contention_spec(contended_latency: Option<Dist>, change: impl FnOnce(&mut
 /// `contention_lead_ms` ms before the exit until 10.4 s, and the client's rules are updated after 50 ms.
 fn mean_resets_and_refusals(spec: &Spec, contention_lead_ms: u64) -> (f64, f64) {
     let (mut cut, mut refused) = (0, 0);
-    for seed in 0..SEEDS_PER_AVERAGE {
+    for seed in 0..SEEDS_TO_AVERAGE_OVER {
         let mut harness = Harness::new(spec.clone(), seed, 4);
         if contention_lead_ms > 0 {
             harness.call_traffic_at(10_000 - contention_lead_ms, |traffic, ctx| {
@@ -39,7 +39,7 @@ fn mean_resets_and_refusals(spec: &Spec, contention_lead_ms: u64) -> (f64, f64) 
         cut += ledger.lost_by(LossCause::Reset);
         refused += ledger.lost_by(LossCause::Refused);
     }
-    (cut as f64 / SEEDS_PER_AVERAGE as f64, refused as f64 / SEEDS_PER_AVERAGE as f64)
+    (cut as f64 / SEEDS_TO_AVERAGE_OVER as f64, refused as f64 / SEEDS_TO_AVERAGE_OVER as f64)
 }
 
 #[test]
@@ -54,7 +54,7 @@ fn an_exit_resets_more_requests_the_longer_cpus_have_been_contended() {
 }
 
 #[test]
-fn a_pool_that_grows_for_slow_requests_hits_the_dead_pod_more_often() {
+fn a_growing_connection_pool_connects_to_a_dead_pod_more_often() {
     let kept = |busy| cpu_contention_spec(busy, |_, group| group.connections = Connections::LastUsed);
     let (calm, busy) =
         (mean_resets_and_refusals(&kept(None), 100), mean_resets_and_refusals(&kept(Some(fixed_ms(50))), 100));

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use super::drain::span_from_seconds_flag;
+use super::drain::duration_from_seconds_flag;
 use super::selection::{ObjectSelection, ResourceKind};
 use crate::base::Span;
 use crate::strategy::machinery::parts::WATCH_POLL;
@@ -30,7 +30,7 @@ pub(crate) struct DeleteCommand {
 }
 
 pub(super) fn parse_delete(arguments: &mut CommandArguments, namespace: String) -> Result<DeleteCommand, UsageError> {
-    let given = span_from_seconds_flag(arguments.take_integer_flag("--grace-period")?);
+    let given = duration_from_seconds_flag(arguments.take_integer_flag("--grace-period")?);
     let given = arguments.take_bool_flag(&["--now"])?.then_some(KUBECTL_NOW_GRACE_PERIOD).or(given);
     let grace = match (arguments.take_bool_flag(&["--force"])?, given) {
         (true, None | Some(Span::ZERO)) => Some(Span::ZERO),

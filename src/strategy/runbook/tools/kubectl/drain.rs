@@ -43,16 +43,16 @@ pub(super) fn parse_drain(arguments: &mut CommandArguments, verb: &str) -> Resul
 }
 
 /// Converts a kubectl flag's value in seconds to a duration. `None` if the flag is absent or negative.
-pub(super) fn span_from_seconds_flag(flag: Option<i32>) -> Option<Span> {
+pub(super) fn duration_from_seconds_flag(flag: Option<i32>) -> Option<Span> {
     u64::try_from(flag?).ok().map(Span::secs)
 }
 
 fn parse_drain_flags(arguments: &mut CommandArguments) -> Result<DrainSettings, UsageError> {
-    let skip_after = span_from_seconds_flag(arguments.take_integer_flag("--skip-wait-for-delete-timeout")?)
+    let skip_after = duration_from_seconds_flag(arguments.take_integer_flag("--skip-wait-for-delete-timeout")?)
         .filter(|after| !after.is_zero());
     Ok(DrainSettings {
         timeout: arguments.take_duration_flag(&["--timeout"])?.filter(|timeout| !timeout.is_zero()),
-        grace: span_from_seconds_flag(arguments.take_integer_flag("--grace-period")?),
+        grace: duration_from_seconds_flag(arguments.take_integer_flag("--grace-period")?),
         skip_wait: skip_after.map(|after| SkipWait { after, unreachable: false }),
         ignore_daemonsets: arguments.take_bool_flag(&["--ignore-daemonsets"])?,
         delete_emptydir_data: arguments.take_bool_flag(&["--delete-emptydir-data", "--delete-local-data"])?,
